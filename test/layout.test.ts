@@ -36,12 +36,19 @@ const EXCEPTIONS = {
 };
 
 /**
- * The folders inside each top folder, in order: each may import only those before it. `*` stands
- * for every folder that is not named, and those do not import each other. `.` is the top folder.
+ * The folders inside a folder, in order: each may import only those before it. `*` stands for every
+ * folder that is not named, and those do not import each other. `.` is the folder itself.
  */
 const ORDER = {
   core: 'base input access collections record datatypes ring strong quorum merkle load backup',
-  node: 'config turns telemetry capability peers ring storage membership replica background coordinator streaming segments anti-entropy sites memory * .',
+  node: 'runtime storage cluster requests repair features clients compose .',
+  'node/runtime': 'config turns telemetry capability ring',
+  'node/storage': 'rows meta log collections indexes store',
+  'node/cluster': 'peers membership failure-detector readiness',
+  'node/requests': 'replica background coordinator memory',
+  'node/repair': 'streaming segments anti-entropy transfer handoff scrub reap',
+  'node/features': 'sites operations strong watch pubsub',
+  'node/clients': 'client-api admin backup',
   adapters: '* .',
   client: 'datatypes transport calls handles api .',
   redis: 'resp requests commands .',
@@ -92,20 +99,36 @@ layout('no layer lists one that comes after it, so no two import each other', ()
   }
 });
 
-layout('inside a top folder, a folder imports only those before it', () => {
-  const folderOf = (file) => dirname(file).split('/')[2] ?? '.';
-  const rankOf = (file) => {
-    const order = (ORDER[layerOf(file)] ?? '.').split(' ');
-    const folder = folderOf(file);
-    const rank = order.indexOf(order.includes(folder) ? folder : '*');
-    assert.ok(rank >= 0, `${file} is in a folder that has no place in the order`);
-    return rank;
-  };
-  const broken = imports.filter(({ from, to, isFile }) => {
-    const isInside = isFile && layerOf(from) === layerOf(to) && folderOf(from) !== folderOf(to);
-    return isInside && rankOf(to) >= rankOf(from);
+layout('inside a folder, a folder imports only those before it', () => {
+  const tops = Object.keys(LAYERS).filter((top) => top !== 'actors');
+  const broken = [...new Set([...tops, ...Object.keys(ORDER)])].flatMap((parent) => {
+    const order = (ORDER[parent] ?? '.').split(' ');
+    const isInside = (file) => file.startsWith(`src/${parent}/`);
+    const folderOf = (file) => dirname(file.slice(`src/${parent}/`.length)).split('/')[0];
+    const rankOf = (file) => order.indexOf(order.includes(folderOf(file)) ? folderOf(file) : '*');
+    const inside = imports.filter(
+      ({ from, to, isFile }) => isFile && isInside(from) && isInside(to),
+    );
+    return inside.filter(({ from, to }) => {
+      for (const file of [from, to])
+        assert.ok(rankOf(file) >= 0, `${file} has no place in the order`);
+      return folderOf(from) !== folderOf(to) && rankOf(to) >= rankOf(from);
+    });
   });
   assert.deepEqual(shown(broken), []);
+});
+
+layout('the architecture page has a line for each folder of a node, in their order', () => {
+  const page = readFileSync(join(ROOT, 'src/docs/architecture.md'), 'utf8');
+  const lines = [...page.matchAll(/^\| `(\w+\/[\w-]+)` \|/gm)].map(([, folder]) => folder);
+  const groups = ORDER.node.split(' ').filter((group) => `node/${group}` in ORDER);
+  const folders = groups.flatMap((group) =>
+    ORDER[`node/${group}`].split(' ').map((folder) => `${group}/${folder}`),
+  );
+  assert.deepEqual(
+    lines.filter((folder) => !folder.startsWith('src/')),
+    folders,
+  );
 });
 
 const circlesIn = (some) => {

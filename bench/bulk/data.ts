@@ -6,7 +6,7 @@ import type { Key } from '../../src/core/base/ids.ts';
 import { rowKey } from '../../src/core/base/row-keys.ts';
 import { positionOf } from '../../src/core/ring/position.ts';
 import { partitionOf } from '../../src/core/ring/ring.ts';
-import { decodeStored, eachEntry, keyOfRecordKey } from '../../src/node/storage/stored.ts';
+import { decodeStored, eachEntry, keyOfRecordKey } from '../../src/node/storage/rows/stored.ts';
 import { keyOf } from '../cluster/jobs.ts';
 import { reading } from '../moves/stored-rows.ts';
 

@@ -6,8 +6,8 @@ import { promisify } from 'node:util';
 import { open } from 'lmdb';
 import { openLmdbStorage } from '../../src/adapters/lmdb-storage.ts';
 import type { PartitionId } from '../../src/core/base/ids.ts';
-import { Forest } from '../../src/node/storage/forest.ts';
-import { META } from '../../src/node/storage/meta-rows.ts';
+import { Forest } from '../../src/node/storage/indexes/forest.ts';
+import { META } from '../../src/node/storage/meta/meta-rows.ts';
 import type { Storage, StorageRange, StorageTable } from '../../src/ports/storage.ts';
 
 const fileIn = (dir: string): string => join(dir, 'coterie.mdb');

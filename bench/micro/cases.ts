@@ -29,8 +29,8 @@ import {
   write,
 } from '../../src/core/record/record.ts';
 import type { CausalContext, Mint, RecordOfKey } from '../../src/core/record/record.ts';
-import { RingView } from '../../src/node/ring/ring-view.ts';
-import { ringOf } from '../../src/node/ring/rings.ts';
+import { RingView } from '../../src/node/runtime/ring/ring-view.ts';
+import { ringOf } from '../../src/node/runtime/ring/rings.ts';
 import { ReplyWriter } from '../../src/redis/resp/reply-writer.ts';
 import { RequestParser } from '../../src/redis/resp/request-parser.ts';
 import type { ValueReply } from '../../src/wire/client-messages.ts';

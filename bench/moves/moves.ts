@@ -2,10 +2,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
-import type { ChangeResult } from '../../src/node/membership/membership-commands.ts';
-import type { TransferStatus } from '../../src/node/transfer/transfer-reports.ts';
-import type { RepairStatus } from '../../src/node/anti-entropy/repair-commands.ts';
-import type { Status } from '../../src/node/telemetry/status.ts';
+import type { ChangeResult } from '../../src/node/cluster/membership/membership-commands.ts';
+import type { TransferStatus } from '../../src/node/repair/transfer/transfer-reports.ts';
+import type { RepairStatus } from '../../src/node/repair/anti-entropy/repair-commands.ts';
+import type { Status } from '../../src/node/runtime/telemetry/status.ts';
 import { keyOf } from '../cluster/jobs.ts';
 import type { Nodes } from '../cluster/nodes.ts';
 import { socketBytes } from '../support/processes.ts';

@@ -5,8 +5,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
-import type { Status } from '../../src/node/telemetry/status.ts';
-import type { TransferStatus } from '../../src/node/transfer/transfer-reports.ts';
+import type { Status } from '../../src/node/runtime/telemetry/status.ts';
+import type { TransferStatus } from '../../src/node/repair/transfer/transfer-reports.ts';
 import type { Nodes } from '../cluster/nodes.ts';
 import { sum } from '../support/numbers.ts';
 import { ownersIn } from './ownership.ts';

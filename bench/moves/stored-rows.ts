@@ -4,7 +4,7 @@
  */
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { keyOfText, partitionId } from '../../src/core/base/ids.ts';
-import { decodeStored, recordKey } from '../../src/node/storage/stored.ts';
+import { decodeStored, recordKey } from '../../src/node/storage/rows/stored.ts';
 import type { Storage } from '../../src/ports/storage.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { sum } from '../support/numbers.ts';

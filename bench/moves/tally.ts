@@ -1,5 +1,5 @@
 /** Counts what a node has carried, from what it reports. */
-import type { ExchangeReport } from '../../src/node/telemetry/status.ts';
+import type { ExchangeReport } from '../../src/node/runtime/telemetry/status.ts';
 
 /** Records that nodes took from one another, and their bytes, without what clients wrote. */
 export type Load = { readonly records: number; readonly bytes: number };

@@ -8,8 +8,8 @@ import {
   byTokensAndPartitions,
   efficiencyOf,
   loadsOf,
-} from '../../src/core/ring/strategies.ts';
-import type { Range } from '../../src/core/ring/strategies.ts';
+} from './strategies.ts';
+import type { Range } from './strategies.ts';
 import { figure } from '../support/markdown.ts';
 import { sum } from '../support/numbers.ts';
 import type { Section } from '../support/page.ts';

@@ -7,7 +7,7 @@ import { mkdirSync, statSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '../../src/client/index.ts';
-import type { RepairStatus } from '../../src/node/anti-entropy/repair-commands.ts';
+import type { RepairStatus } from '../../src/node/repair/anti-entropy/repair-commands.ts';
 import { verifyDataDirectory } from '../../src/server/offline.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { rounded } from '../support/numbers.ts';

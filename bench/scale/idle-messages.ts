@@ -4,7 +4,7 @@
  */
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { partitionsFor } from '../../src/core/ring/partition-advice.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { World } from '../../src/sim/world/world.ts';
 import type { Host } from '../../src/sim/world/world.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';

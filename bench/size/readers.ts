@@ -5,7 +5,7 @@ import { connect } from '../../src/client/index.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { positionOf } from '../../src/core/ring/position.ts';
 import { partitionOf } from '../../src/core/ring/ring.ts';
-import { recordKey } from '../../src/node/storage/stored.ts';
+import { recordKey } from '../../src/node/storage/rows/stored.ts';
 import { keyOf } from '../cluster/jobs.ts';
 import { answerQuestions } from '../support/worker.ts';
 

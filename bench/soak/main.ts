@@ -7,7 +7,7 @@
  */
 import { connect } from '../../src/client/index.ts';
 import { integer } from '../../src/cli/shared/exit.ts';
-import type { Status } from '../../src/node/telemetry/status.ts';
+import type { Status } from '../../src/node/runtime/telemetry/status.ts';
 import { randomStream } from '../../src/sim/runtime/random.ts';
 import { judge } from '../chaos/oracle.ts';
 import { Workload } from '../chaos/workload.ts';

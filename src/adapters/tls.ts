@@ -1,7 +1,7 @@
 /**
  * TLS. A node serves with its certificate and, if nodes identify each other by certificate, also
  * dials with it. The names in a peer's certificate are the common name of its subject and its DNS
- * names; one must be the peer's node id (checked in src/node/peers/handshake.ts).
+ * names; one must be the peer's node id (checked in src/node/cluster/peers/handshake.ts).
  */
 import { X509Certificate, createPrivateKey } from 'node:crypto';
 import { createServer } from 'node:http';

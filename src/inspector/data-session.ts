@@ -6,7 +6,7 @@
 import type { Client } from '../client/api/client.ts';
 import { pause } from '../client/api/pause.ts';
 import { CoterieError } from '../core/base/errors.ts';
-import type { Turns } from '../node/turns/turns.ts';
+import type { Turns } from '../node/runtime/turns/turns.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import { badArgument } from '../wire/fields.ts';
 import type { DataQuery, DataRequest, DataWrite, Followed } from './data/data-messages.ts';

@@ -13,7 +13,7 @@ import { keyOfHex, keyOfTyped } from '../core/base/key-text.ts';
 import { ENTRY_STEPS } from '../core/base/slices.ts';
 import { DEFAULT_SITE } from '../core/ring/sites.ts';
 import type { Node } from '../node/node.ts';
-import { TurnQueue } from '../node/turns/turn-queue.ts';
+import { TurnQueue } from '../node/runtime/turns/turn-queue.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
 import type { Faults } from './faults.ts';

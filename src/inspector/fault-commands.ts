@@ -1,7 +1,7 @@
 /** Faults on purpose by command (`coterie fault`), on nodes that allow them. */
 import { CoterieError } from '../core/base/errors.ts';
 import type { NodeId } from '../core/base/ids.ts';
-import type { AdminCommands } from '../node/capability/admin-commands.ts';
+import type { AdminCommands } from '../node/runtime/capability/admin-commands.ts';
 import { badArgument, mapOf } from '../wire/fields.ts';
 import { PROCESS_FAULTS } from './faults.ts';
 import type { Faults } from './faults.ts';

@@ -1,6 +1,6 @@
 /** `coterie story`: what a node keeps of requests that were slow, failed or met siblings. */
 import type { NodeId } from '../core/base/ids.ts';
-import type { AdminCommands } from '../node/capability/admin-commands.ts';
+import type { AdminCommands } from '../node/runtime/capability/admin-commands.ts';
 import { badArgument } from '../wire/fields.ts';
 import type { Recorder } from './recorder/recorder.ts';
 

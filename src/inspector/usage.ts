@@ -1,5 +1,5 @@
 /** Request rates and resource use of one node, for the Health view. */
-import type { Meters } from '../node/telemetry/meters.ts';
+import type { Meters } from '../node/runtime/telemetry/meters.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Usage } from './data/records.ts';
 

@@ -2,12 +2,12 @@
 import type { Key, NodeId } from '../core/base/ids.ts';
 import { carriedBy, payloadBytesOf } from '../wire/message-records.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
-import type { CapabilitySet } from './capability/capability-set.ts';
-import type { MessageHandler } from './capability/capability.ts';
-import type { Components } from './components.ts';
-import { featureAwaitedBy } from './membership/message-features.ts';
-import type { Reply } from './peers/peers-parts.ts';
-import { fetchAwaitedBy, segmentsReadBy } from './segments/carried-records.ts';
+import type { CapabilitySet } from './runtime/capability/capability-set.ts';
+import type { MessageHandler } from './runtime/capability/capability.ts';
+import type { Components } from './compose/components.ts';
+import { featureAwaitedBy } from './cluster/membership/message-features.ts';
+import type { Reply } from './cluster/peers/peers-parts.ts';
+import { fetchAwaitedBy, segmentsReadBy } from './repair/segments/carried-records.ts';
 
 type Dependencies = Pick<
   Components,

@@ -2,8 +2,8 @@
  * One node, from start to stop. It is handed its ports, so the same node runs on real disks and
  * sockets and in the simulator.
  *
- *   components.ts    what requests pass through   dispatcher.ts    where peers' messages go
- *   capabilities.ts  what else it does            supervision.ts   its long-lived actors
+ *   compose/components.ts    what requests pass through   dispatcher.ts    where peers' messages go
+ *   compose/capabilities.ts  what else it does            supervision.ts   its long-lived actors
  */
 import type { AnyActorRef } from 'xstate';
 import type { Tell } from '../../actors/long-lived.ts';
@@ -20,33 +20,39 @@ import type { RecordOfKey } from '../core/record/record.ts';
 import type { Metric } from '../ports/metric.ts';
 import type { ClientHandler } from '../wire/client-messages.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
-import { CAPABILITIES } from './capabilities.ts';
-import { CapabilitySet } from './capability/capability-set.ts';
-import type { Capability, MessageHandler } from './capability/capability.ts';
-import { formatFor, lastEnd, loadIdentity, saveBook, saveIdentity } from './storage/book-store.ts';
-import type { Identity } from './storage/book-store.ts';
-import type { ClientPort } from './client-api/client-port.ts';
-import { composeClients } from './compose-clients.ts';
-import { defaultsOf } from './coordinator/prefix-defaults.ts';
-import { siteRefusal } from './coordinator/refusals.ts';
-import { Departure } from './transfer/departure.ts';
+import { CAPABILITIES } from './compose/capabilities.ts';
+import { CapabilitySet } from './runtime/capability/capability-set.ts';
+import type { Capability, MessageHandler } from './runtime/capability/capability.ts';
+import {
+  formatFor,
+  lastEnd,
+  loadIdentity,
+  saveBook,
+  saveIdentity,
+} from './storage/meta/book-store.ts';
+import type { Identity } from './storage/meta/book-store.ts';
+import type { ClientPort } from './clients/client-api/client-port.ts';
+import { composeClients } from './compose/compose-clients.ts';
+import { defaultsOf } from './requests/coordinator/prefix-defaults.ts';
+import { siteRefusal } from './requests/coordinator/refusals.ts';
+import { Departure } from './repair/transfer/departure.ts';
 import { dispatcher } from './dispatcher.ts';
-import { issueFarewell } from './membership/farewell.ts';
-import { actorLog } from './telemetry/actor-log.ts';
-import type { HintGauge } from './storage/hint-store.ts';
-import type { NodeParts } from './node-parts.ts';
-import type { RecordStore } from './storage/record-store.ts';
-import { composeComponents } from './components.ts';
-import type { Components } from './components.ts';
-import type { MemoryBudget } from './memory/memory-budget.ts';
-import type { Reply } from './peers/peers-parts.ts';
-import type { Stages } from './turns/stages.ts';
-import type { Turns } from './turns/turns.ts';
-import type { Mailboxes } from './pubsub/mailboxes.ts';
-import type { TopicTable } from './pubsub/topic-table.ts';
-import { markAsCopy } from './replica/completeness.ts';
-import type { RingView } from './ring/ring-view.ts';
-import type { NodeState, Status } from './telemetry/status.ts';
+import { issueFarewell } from './cluster/membership/farewell.ts';
+import { actorLog } from './runtime/telemetry/actor-log.ts';
+import type { HintGauge } from './storage/store/hint-store.ts';
+import type { NodeParts } from './compose/node-parts.ts';
+import type { RecordStore } from './storage/store/record-store.ts';
+import { composeComponents } from './compose/components.ts';
+import type { Components } from './compose/components.ts';
+import type { MemoryBudget } from './requests/memory/memory-budget.ts';
+import type { Reply } from './cluster/peers/peers-parts.ts';
+import type { Stages } from './runtime/turns/stages.ts';
+import type { Turns } from './runtime/turns/turns.ts';
+import type { Mailboxes } from './features/pubsub/mailboxes.ts';
+import type { TopicTable } from './features/pubsub/topic-table.ts';
+import { markAsCopy } from './requests/replica/completeness.ts';
+import type { RingView } from './runtime/ring/ring-view.ts';
+import type { NodeState, Status } from './runtime/telemetry/status.ts';
 import { createSupervisor } from './supervision.ts';
 import type { Supervisor } from './supervision.ts';
 

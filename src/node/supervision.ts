@@ -9,7 +9,7 @@ import { transferMachine } from '../../actors/transfer.ts';
 import { writeBufferMachine } from '../../actors/write-buffer.ts';
 import { lightly } from '../host/light-logic.ts';
 import { xstateClock } from '../host/xstate-clock.ts';
-import type { NodeParts } from './node-parts.ts';
+import type { NodeParts } from './compose/node-parts.ts';
 
 export type Supervisor = ActorRefFrom<typeof nodeMachine>;
 

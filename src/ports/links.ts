@@ -1,6 +1,6 @@
 /**
  * Connections that carry binary frames in order and may lose the last ones when they close. The
- * layer above (`src/node/peers/peers.ts`, `client-port.ts`) identifies the other side, keeps one
+ * layer above (`src/node/cluster/peers/peers.ts`, `client-port.ts`) identifies the other side, keeps one
  * connection per pair, reconnects, and reads the frames. Both ws and the simulated network pass
  * `test/contract/links.ts`.
  */

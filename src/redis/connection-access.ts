@@ -5,7 +5,7 @@
 import type { Need } from '../core/access/access.ts';
 import { optionOf } from '../core/datatypes/commands/spec.ts';
 import { Rate } from '../core/load/rate.ts';
-import type { Admit, ClientAccess } from '../node/client-api/client-access.ts';
+import type { Admit, ClientAccess } from '../node/clients/client-api/client-access.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { Plan, RedisServer } from './commands/plan.ts';
 import { needsOf } from './commands/table.ts';

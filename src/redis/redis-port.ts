@@ -7,13 +7,13 @@
  */
 import type { ScriptEngine } from '../core/datatypes/commands/scripts.ts';
 import { positionOf } from '../core/ring/position.ts';
-import type { Capability } from '../node/capability/capability.ts';
-import type { Admit } from '../node/client-api/client-access.ts';
-import type { Config } from '../node/config/config.ts';
-import type { NodeParts } from '../node/node-parts.ts';
+import type { Capability } from '../node/runtime/capability/capability.ts';
+import type { Admit } from '../node/clients/client-api/client-access.ts';
+import type { Config } from '../node/runtime/config/config.ts';
+import type { NodeParts } from '../node/compose/node-parts.ts';
 import type { Node } from '../node/node.ts';
-import { rateLimited } from '../node/telemetry/log-rate.ts';
-import { counter, one, total } from '../node/telemetry/metric-kinds.ts';
+import { rateLimited } from '../node/runtime/telemetry/log-rate.ts';
+import { counter, one, total } from '../node/runtime/telemetry/metric-kinds.ts';
 import type { ByteStream, ByteStreamEvents } from '../ports/byte-stream.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Metric } from '../ports/metric.ts';

@@ -1,8 +1,8 @@
 /** Tells from a plan alone how much memory its reply may take (RULES A20). */
 import { integerIn } from '../core/datatypes/integers.ts';
 import type { Command } from '../core/datatypes/operation.ts';
-import type { Config } from '../node/config/config.ts';
-import { resultBytesMaxOf } from '../node/config/datatype-limits.ts';
+import type { Config } from '../node/runtime/config/config.ts';
+import { resultBytesMaxOf } from '../node/runtime/config/datatype-limits.ts';
 import type { Plan } from './commands/plan.ts';
 import { hasLargeReply, isListing, isWrite } from './requests/command-costs.ts';
 

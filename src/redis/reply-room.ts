@@ -2,11 +2,11 @@
  * The memory of one command's reply (RULES A20). A command that writes gets its room before it runs.
  * One that only reads runs first, and claims room once its reply turns out to need some.
  */
-import { replyKindOf } from '../node/memory/flow-control.ts';
-import type { FlowControl } from '../node/memory/flow-control.ts';
-import { SMALL_REPLY_BYTES } from '../node/memory/memory-budget.ts';
-import type { ReplyKind } from '../node/memory/memory-budget.ts';
-import type { Room } from '../node/memory/room-queue.ts';
+import { replyKindOf } from '../node/requests/memory/flow-control.ts';
+import type { FlowControl } from '../node/requests/memory/flow-control.ts';
+import { SMALL_REPLY_BYTES } from '../node/requests/memory/memory-budget.ts';
+import type { ReplyKind } from '../node/requests/memory/memory-budget.ts';
+import type { Room } from '../node/requests/memory/room-queue.ts';
 
 export class ReplyRoom {
   /** Whether the command may drop its results and run again. */

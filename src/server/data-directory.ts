@@ -8,7 +8,7 @@ import { parseFounders } from '../core/ring/members.ts';
 import type { Founder, History } from '../core/ring/members.ts';
 import { DEFAULT_SITE, nameOfSite } from '../core/ring/sites.ts';
 import type { NodeOptions } from './node-options.ts';
-import { formatFault, loadBook, loadIdentity } from '../node/storage/book-store.ts';
+import { formatFault, loadBook, loadIdentity } from '../node/storage/meta/book-store.ts';
 import type { Storage } from '../ports/storage.ts';
 import { readStored } from './storage.ts';
 import { parseStrongPrefixes } from './strong-prefixes.ts';

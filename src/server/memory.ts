@@ -1,8 +1,12 @@
 /** Logs at the start how the setting `memory` is divided, and warns if it does not fit. */
-import type { Config } from '../node/config/config.ts';
-import { valueIn } from '../node/config/limits.ts';
-import { MEMORY_BYTES_MIN, SIZED_BY_MEMORY, allClientsBytesOf } from '../node/config/memory.ts';
-import { readable } from '../node/config/settings.ts';
+import type { Config } from '../node/runtime/config/config.ts';
+import { valueIn } from '../node/runtime/config/limits.ts';
+import {
+  MEMORY_BYTES_MIN,
+  SIZED_BY_MEMORY,
+  allClientsBytesOf,
+} from '../node/runtime/config/memory.ts';
+import { readable } from '../node/runtime/config/settings.ts';
 import type { Trace } from '../ports/trace.ts';
 
 export type ProcessLimits = {

@@ -3,9 +3,9 @@
  * too late: a node without its seeds founds a cluster of its own.
  */
 import type { ProcessHost } from '../inspector/data/records.ts';
-import type { Config } from '../node/config/config.ts';
-import { LOG_LEVELS, OPTIONS } from '../node/config/options.ts';
-import type { DeepPartial } from '../node/config/settings.ts';
+import type { Config } from '../node/runtime/config/config.ts';
+import { LOG_LEVELS, OPTIONS } from '../node/runtime/config/options.ts';
+import type { DeepPartial } from '../node/runtime/config/settings.ts';
 import type { SecurityFiles } from '../ports/credentials.ts';
 import type { LogLevel } from '../ports/trace.ts';
 

@@ -5,16 +5,16 @@ import { DataDirectoryError, lockDataDirectory } from '../adapters/data-lock.ts'
 import { problemOf } from '../adapters/lmdb-file.ts';
 import { compactLmdbFile, openLmdbStorage } from '../adapters/lmdb-storage.ts';
 import { nodeDigest } from '../adapters/node-digest.ts';
-import { carryMarks } from '../node/replica/completeness.ts';
-import { liveRows } from '../node/storage/live-rows.ts';
-import { loadPassedMs } from '../node/storage/passed-time.ts';
-import { verifyStorage } from '../node/scrub/verify-storage.ts';
-import type { PartitionSeen, StorageReport } from '../node/scrub/verify-storage.ts';
+import { carryMarks } from '../node/requests/replica/completeness.ts';
+import { liveRows } from '../node/storage/store/live-rows.ts';
+import { loadPassedMs } from '../node/storage/meta/passed-time.ts';
+import { verifyStorage } from '../node/repair/scrub/verify-storage.ts';
+import type { PartitionSeen, StorageReport } from '../node/repair/scrub/verify-storage.ts';
 import { LOG_TABLE } from '../ports/storage.ts';
 import type { CommitResult, Storage } from '../ports/storage.ts';
 import { underLog } from './storage.ts';
 
-export type { PartitionSeen, StorageReport } from '../node/scrub/verify-storage.ts';
+export type { PartitionSeen, StorageReport } from '../node/repair/scrub/verify-storage.ts';
 
 /**
  * Checks all of `dataDir`, partition by partition. Throws DataDirectoryError if it is in use, absent

@@ -1,11 +1,11 @@
 /** Reads the options of `startNode` as leniently as flags: `'INFO'`, `'localhost:7400'`, `'~/data'`. */
 import { isUnexpanded, userPath } from '../adapters/user-path.ts';
-import { parseSiteN } from '../node/config/site-n.ts';
+import { parseSiteN } from '../node/runtime/config/site-n.ts';
 import { parseBoolean, parseChoice, parseList } from '../core/input/words.ts';
 import { checkOptions } from './node-options.ts';
 import type { NodeOptions } from './node-options.ts';
-import { doubtsOfDefaults } from '../node/coordinator/prefix-defaults.ts';
-import { SETTINGS, parsed } from '../node/config/settings.ts';
+import { doubtsOfDefaults } from '../node/requests/coordinator/prefix-defaults.ts';
+import { SETTINGS, parsed } from '../node/runtime/config/settings.ts';
 
 /** The options that are read like a setting, and the name of that setting. */
 const SETTING_OF = {

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { openTcpListener } from '../adapters/tcp-listener.ts';
 import type { HostAndPort } from '../core/input/addresses.ts';
-import type { NodeParts } from '../node/node-parts.ts';
+import type { NodeParts } from '../node/compose/node-parts.ts';
 import type { Node } from '../node/node.ts';
 import type { TlsMaterial } from '../ports/credentials.ts';
 import type { NodeFacts } from '../redis/commands/plan.ts';

@@ -1,9 +1,9 @@
 /** Warnings at the start of a node about the settings on which its cluster decides. */
 import type { NodeId } from '../core/base/ids.ts';
 import { tooFewPartitions } from '../core/ring/partition-advice.ts';
-import { OF_THE_CLUSTER } from '../node/config/live-settings.ts';
-import { joinCommand } from '../node/membership/join-command.ts';
-import type { Ring } from '../node/ring/rings.ts';
+import { OF_THE_CLUSTER } from '../node/runtime/config/live-settings.ts';
+import { joinCommand } from '../node/cluster/membership/join-command.ts';
+import type { Ring } from '../node/runtime/ring/rings.ts';
 import type { Trace } from '../ports/trace.ts';
 import type { NodeOptions } from './node-options.ts';
 

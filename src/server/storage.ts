@@ -3,8 +3,8 @@ import { DataDirectoryError } from '../adapters/data-lock.ts';
 import { problemOf } from '../adapters/lmdb-file.ts';
 import { openLmdbStorage } from '../adapters/lmdb-storage.ts';
 import { nodeDigest } from '../adapters/node-digest.ts';
-import { withChecksums } from '../node/storage/checksums.ts';
-import { withWriteLog, writeLogLimitsOf } from '../node/storage/write-log.ts';
+import { withChecksums } from '../node/storage/meta/checksums.ts';
+import { withWriteLog, writeLogLimitsOf } from '../node/storage/log/write-log.ts';
 import type { Storage } from '../ports/storage.ts';
 
 /** Throws DataDirectoryError if the data in `dataDir` is damaged, and leaves it untouched. */

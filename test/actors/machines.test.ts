@@ -11,9 +11,9 @@ import type { Book } from '../../src/core/ring/gossip.ts';
 import { nodeId } from '../../src/core/base/ids.ts';
 import { knownOf } from '../../src/core/ring/members.ts';
 import type { PeerSigns } from '../../src/core/ring/suspicion.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { xstateClock } from '../../src/host/xstate-clock.ts';
-import { unlinked } from '../../src/node/peers/peer-link.ts';
+import { unlinked } from '../../src/node/cluster/peers/peer-link.ts';
 import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
 

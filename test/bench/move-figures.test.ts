@@ -4,7 +4,7 @@ import { bareCopy } from '../../bench/moves/bare-copy.ts';
 import { CheckedWrites } from '../../bench/moves/checked-writes.ts';
 import { FilledCluster } from '../../bench/moves/filled-cluster.ts';
 import { arrivalsOf } from '../../bench/moves/ownership.ts';
-import { keyOfRecordKey } from '../../src/node/storage/stored.ts';
+import { keyOfRecordKey } from '../../src/node/storage/rows/stored.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { suite } from '../suite.ts';
 

@@ -8,7 +8,7 @@ import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { sortKey } from '../../src/client/index.ts';
 import { cbor } from '../../src/client/datatypes/codecs.ts';
 import { startNode } from '../../src/index.ts';
-import { tokenHash } from '../../src/node/client-api/client-access.ts';
+import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 

@@ -1,7 +1,7 @@
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { RunDigests } from '../../src/cli/run/run-digests.ts';
-import { PeerClocks } from '../../src/node/peers/peer-clocks.ts';
+import { PeerClocks } from '../../src/node/cluster/peers/peer-clocks.ts';
 import { runSeed } from '../../src/sim/runner/run.ts';
 import { suite } from '../suite.ts';
 

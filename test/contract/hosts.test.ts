@@ -21,7 +21,7 @@ import { translator } from '../../src/inspector/recorder/translate.ts';
 import { lightly } from '../../src/host/light-logic.ts';
 import { Timers } from '../../src/host/timers.ts';
 import { xstateClock } from '../../src/host/xstate-clock.ts';
-import { Nursery } from '../../src/node/coordinator/nursery.ts';
+import { Nursery } from '../../src/node/requests/coordinator/nursery.ts';
 import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
 

@@ -1,7 +1,7 @@
 /** The write log through crashes and power cuts: what was answered is there, in the order it came. */
 import * as assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { withWriteLog } from '../../src/node/storage/write-log.ts';
+import { withWriteLog } from '../../src/node/storage/log/write-log.ts';
 import { LOG_TABLE, STORAGE_TABLES } from '../../src/ports/storage.ts';
 import type { Storage, StorageEntry, StorageOp, StorageTable } from '../../src/ports/storage.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';

@@ -1,7 +1,7 @@
 /** WebSockets on a free port of this machine, with a node's own limits where a test names none. */
 import { openWsLinks } from '../../src/adapters/ws-links.ts';
 import type { WsLimits, WsLinks, WsLinksOptions } from '../../src/adapters/ws-links.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 
 type Options = Partial<Omit<WsLinksOptions, 'limits'>> & { readonly limits?: Partial<WsLimits> };
 

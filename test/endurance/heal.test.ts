@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
-import type { RepairStatus } from '../../src/node/anti-entropy/repair-commands.ts';
+import type { RepairStatus } from '../../src/node/repair/anti-entropy/repair-commands.ts';
 import type { StreamReport } from '../../src/core/load/stream-report.ts';
 import { eventually } from '../eventually.ts';
 import { assertEqualOnDisk } from '../live/disks.ts';

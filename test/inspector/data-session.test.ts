@@ -12,7 +12,7 @@ import { DataSession } from '../../src/inspector/data-session.ts';
 import { followKey } from '../../src/inspector/queries/open-key.ts';
 import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { eventually } from '../eventually.ts';
-import { Turns } from '../../src/node/turns/turns.ts';
+import { Turns } from '../../src/node/runtime/turns/turns.ts';
 import { suite } from '../suite.ts';
 
 const sessions = suite('the session of a Data view');

@@ -6,7 +6,7 @@ import { Faults } from '../../src/inspector/faults.ts';
 import { pipedLinks } from '../../src/inspector/peer-pipes.ts';
 import type { ProcessHost } from '../../src/inspector/data/records.ts';
 import type { Fault, ProcessFault } from '../../src/inspector/data/records.ts';
-import { withWriteLog } from '../../src/node/storage/write-log.ts';
+import { withWriteLog } from '../../src/node/storage/log/write-log.ts';
 import type { Connection, ConnectionEvents, Links } from '../../src/ports/links.ts';
 import { WorldClock, LifeClock } from '../../src/sim/runtime/clock.ts';
 import { SimDisk } from '../../src/sim/runtime/disk.ts';

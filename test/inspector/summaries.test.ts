@@ -3,7 +3,7 @@ import * as assert from 'node:assert/strict';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { Recorder } from '../../src/inspector/recorder/recorder.ts';
 import { summaryOf } from '../../src/inspector/summaries.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { clusterOf, until } from '../sim/cluster.ts';
 import { suite } from '../suite.ts';
 

@@ -1,7 +1,7 @@
 /** The request rates of the Health view. */
 import * as assert from 'node:assert/strict';
 import { usageSampler } from '../../src/inspector/usage.ts';
-import { Meters } from '../../src/node/telemetry/meters.ts';
+import { Meters } from '../../src/node/runtime/telemetry/meters.ts';
 import { suite } from '../suite.ts';
 
 const usage = suite('the usage of a node');

@@ -13,7 +13,7 @@ import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import type { NodeOptions, RunningNode } from '../../src/index.ts';
 import type { RequestSeen } from '../../src/ports/request-seen.ts';
-import { tokenHash } from '../../src/node/client-api/client-access.ts';
+import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { META as PAGE, newerMeta, treeAt } from '../../src/adapters/lmdb-pages.ts';
 import { startNode } from '../../src/index.ts';
-import { META } from '../../src/node/storage/meta-rows.ts';
+import { META } from '../../src/node/storage/meta/meta-rows.ts';
 import { compactDataDirectory, verifyDataDirectory } from '../../src/server/offline.ts';
 import { eventually } from '../eventually.ts';
 import { MAIN } from '../launch.ts';

@@ -4,7 +4,7 @@ import { openStorage } from '../../src/server/storage.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { sameRecord } from '../../src/core/record/record.ts';
 import type { RecordOfKey } from '../../src/core/record/record.ts';
-import { decodeStored } from '../../src/node/storage/stored.ts';
+import { decodeStored } from '../../src/node/storage/rows/stored.ts';
 import type { LiveCluster } from './harness.ts';
 
 /** All replicas of stopped nodes are equal: `count` keys, and the same record of each everywhere. */

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
-import { tokenHash } from '../../src/node/client-api/client-access.ts';
+import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { suite } from '../suite.ts';
 import { cli } from './harness.ts';
 

@@ -1,7 +1,7 @@
 /** A cluster that grows and shrinks under load, moved by the commands an operator has (paper § 4.8). */
 import * as assert from 'node:assert/strict';
 import { connect } from '../../src/client/index.ts';
-import type { MembershipPlan } from '../../src/node/membership/membership-plan.ts';
+import type { MembershipPlan } from '../../src/node/cluster/membership/membership-plan.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 

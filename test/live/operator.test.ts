@@ -22,9 +22,9 @@ import { openStorage, readStored } from '../../src/server/storage.ts';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
-import { META } from '../../src/node/storage/meta-rows.ts';
+import { META } from '../../src/node/storage/meta/meta-rows.ts';
 import { LOG_TABLE } from '../../src/ports/storage.ts';
-import { DATA_FORMAT, loadIdentity, saveIdentity } from '../../src/node/storage/book-store.ts';
+import { DATA_FORMAT, loadIdentity, saveIdentity } from '../../src/node/storage/meta/book-store.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { WebSocket } from 'ws';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { connect } from '../../src/client/index.ts';
-import { tokenHash } from '../../src/node/client-api/client-access.ts';
+import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { encodeCbor } from '../../src/wire/cbor.ts';
 import { OPS } from '../../src/wire/client-messages.ts';
 import { decodeServerReply } from '../../src/wire/reply-codec.ts';

@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
-import { tokenHash } from '../../src/node/client-api/client-access.ts';
+import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { redisAddressOf } from '../../src/server/redis.ts';
 import { eventually } from '../eventually.ts';
 import { FAULTS, startNodes } from '../redis/nodes.ts';

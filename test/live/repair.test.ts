@@ -1,7 +1,7 @@
 /** `coterie repair` on real nodes: what it prints, and when it refuses. */
 import * as assert from 'node:assert/strict';
-import type { RepairStatus } from '../../src/node/anti-entropy/repair-commands.ts';
-import type { RepairProgress } from '../../src/node/anti-entropy/repair-run.ts';
+import type { RepairStatus } from '../../src/node/repair/anti-entropy/repair-commands.ts';
+import type { RepairProgress } from '../../src/node/repair/anti-entropy/repair-run.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 

@@ -21,7 +21,7 @@ import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import type { NodeOptions, RunningNode } from '../../src/index.ts';
-import { tokenHash } from '../../src/node/client-api/client-access.ts';
+import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { encodeClientRequest } from '../../src/wire/request-encoder.ts';
 import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';

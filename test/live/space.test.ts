@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startNode } from '../../src/index.ts';
-import { loadPassedMs, passedTimeOps } from '../../src/node/storage/passed-time.ts';
+import { loadPassedMs, passedTimeOps } from '../../src/node/storage/meta/passed-time.ts';
 import { compactDataDirectory, verifyDataDirectory } from '../../src/server/offline.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { eventually } from '../eventually.ts';

@@ -12,7 +12,7 @@ import { expiryOf } from '../../src/cli/admin/expiry.ts';
 import { rolesOf } from '../../src/cli/admin/role.ts';
 import { allows, parseTokens } from '../../src/core/access/access.ts';
 import { startNode } from '../../src/index.ts';
-import { parsePrefixDefaults } from '../../src/node/coordinator/prefix-defaults.ts';
+import { parsePrefixDefaults } from '../../src/node/requests/coordinator/prefix-defaults.ts';
 import { readOptions } from '../../src/server/option-values.ts';
 import { suite } from '../suite.ts';
 import { N1_CERT, N1_KEY } from './certificates.ts';

@@ -11,7 +11,7 @@ import { LONG_LIVED } from '../../actors/long-lived.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { startNode } from '../../src/index.ts';
-import { tokenHash } from '../../src/node/client-api/client-access.ts';
+import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
 import { suite } from '../suite.ts';

@@ -19,7 +19,7 @@ import { BLIND, EMPTY_RECORD, write } from '../../src/core/record/record.ts';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import type { RunningNode } from '../../src/index.ts';
-import { encodeRegisters } from '../../src/node/membership/register-store.ts';
+import { encodeRegisters } from '../../src/node/cluster/membership/register-store.ts';
 import type { PeerMessage } from '../../src/wire/peer-messages.ts';
 import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';

@@ -4,7 +4,7 @@ import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { systemRandom } from '../../src/adapters/system-random.ts';
 import { nodeId, startId } from '../../src/core/base/ids.ts';
 import { FEATURES } from '../../src/core/ring/features.ts';
-import { Greeting } from '../../src/node/peers/peer-greeting.ts';
+import { Greeting } from '../../src/node/cluster/peers/peer-greeting.ts';
 import { decodePeerFrame, encodePeerFrame } from '../../src/wire/peer-codec.ts';
 import type { Hello, PeerMessage } from '../../src/wire/peer-messages.ts';
 

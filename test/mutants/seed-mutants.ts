@@ -1,6 +1,6 @@
 /** The planted bugs that random seeds catch. `seeds.json` records a seed for each. */
 import { OPERATION_STEPS_MAX } from '../../src/core/datatypes/operation.ts';
-import { SMALL_REPLY_BYTES, TOTAL_SCALE } from '../../src/node/memory/memory-budget.ts';
+import { SMALL_REPLY_BYTES, TOTAL_SCALE } from '../../src/node/requests/memory/memory-budget.ts';
 import { hasPages, hasWatchers } from '../../src/sim/runner/watchers.ts';
 import type { Scenario, ScenarioOptions } from '../../src/sim/world/scenario.ts';
 import { knobsOf } from '../../src/sim/world/swarm.ts';
@@ -41,8 +41,8 @@ const withFewSteps =
     transactions === wanted && OPERATION_STEPS_MAX.name in knobsOf(seed);
 
 const RECORD = 'src/core/record/record';
-const REPLICA = 'src/node/replica/replica';
-const STORE = 'src/node/storage/record-store';
+const REPLICA = 'src/node/requests/replica/replica';
+const STORE = 'src/node/storage/store/record-store';
 
 const WRITES: readonly SeedMutant[] = [
   {
@@ -163,7 +163,7 @@ const WRITES: readonly SeedMutant[] = [
     name: 'a hint dropped before delivery is confirmed',
     changes: [
       [
-        'src/node/handoff/handoff-service',
+        'src/node/repair/handoff/handoff-service',
         "tell({ type: 'batch.sent',",
         "this.forgetHints({ hints }); tell({ type: 'batch.sent',",
       ],
@@ -180,7 +180,9 @@ const WRITES: readonly SeedMutant[] = [
   },
   {
     name: 'no cap on coordinators',
-    changes: [['src/node/coordinator/nursery', 'this.#alive.size >= this.#aliveMax', 'false']],
+    changes: [
+      ['src/node/requests/coordinator/nursery', 'this.#alive.size >= this.#aliveMax', 'false'],
+    ],
     invariant: 'bounded',
     options: SPLITS,
     needs: ({ config }) => config.coordinatorsMax < 100,
@@ -193,7 +195,7 @@ const WRITES: readonly SeedMutant[] = [
   },
   {
     name: 'a condition never checked (A12)',
-    changes: [['src/node/replica/mint-refusals', '!isInTheWay', 'true']],
+    changes: [['src/node/requests/replica/mint-refusals', '!isInTheWay', 'true']],
     invariant: 'conditions hold',
     options: CALM,
     needs: withConditions,
@@ -202,7 +204,7 @@ const WRITES: readonly SeedMutant[] = [
     name: 'ifAbsent refused for a tombstone (A12)',
     changes: [
       [
-        'src/node/replica/mint-refusals',
+        'src/node/requests/replica/mint-refusals',
         'showsValue(there, mode, clocks.nowMs(), source)',
         'there.siblings.length > 0',
       ],
@@ -266,7 +268,11 @@ const READS: readonly SeedMutant[] = [
   {
     name: 'a read that tries only two replicas',
     changes: [
-      ['src/node/coordinator/router', 'startRead(candidates,', 'startRead(candidates.slice(0, 2),'],
+      [
+        'src/node/requests/coordinator/router',
+        'startRead(candidates,',
+        'startRead(candidates.slice(0, 2),',
+      ],
     ],
     invariant: 'calm reads succeed',
     options: CALM,
@@ -281,7 +287,7 @@ const READS: readonly SeedMutant[] = [
     name: 'a read that repairs replicas which are up to date',
     changes: [
       ['src/core/quorum/reconcile', '!sameRecord(answer.record, record)', 'true'],
-      ['src/node/replica/incoming-records', 'sameRecord(held, record)', 'false'],
+      ['src/node/requests/replica/incoming-records', 'sameRecord(held, record)', 'false'],
     ],
     invariant: 'idle',
     options: CALM,
@@ -328,14 +334,18 @@ const READS: readonly SeedMutant[] = [
   },
   {
     name: 'a scan that ignores memory',
-    changes: [['src/node/storage/record-pages', ', ...cursor.buffered(upTo(bounds, last))', '']],
+    changes: [
+      ['src/node/storage/rows/record-pages', ', ...cursor.buffered(upTo(bounds, last))', ''],
+    ],
     invariant: 'scans are complete',
     options: CALM,
     needs: withScans,
   },
   {
     name: 'a scan answered from one list, not R',
-    changes: [['src/node/coordinator/scans', 'Math.min(config.defaultR, owners.length)', '1']],
+    changes: [
+      ['src/node/requests/coordinator/scans', 'Math.min(config.defaultR, owners.length)', '1'],
+    ],
     invariant: 'scans are complete',
     options: SPLITS,
     needs: withScans,
@@ -344,7 +354,7 @@ const READS: readonly SeedMutant[] = [
     name: 'a scan that lists expired keys',
     changes: [
       [
-        'src/node/coordinator/scans',
+        'src/node/requests/coordinator/scans',
         'showsValue(record, readingModeOf(key), nowMs, source)',
         "record.siblings.some(({ value }) => value !== 'tombstone')",
       ],
@@ -386,7 +396,7 @@ const READS: readonly SeedMutant[] = [
     name: 'a range whose replicas leave out their deletes (G2)',
     changes: [
       [
-        'src/node/coordinator/range-answers',
+        'src/node/requests/coordinator/range-answers',
         'else rows.push(',
         "else if (replica.read(rowKey(group, sort)).siblings.some((it) => it.value !== 'tombstone')) rows.push(",
       ],
@@ -397,14 +407,14 @@ const READS: readonly SeedMutant[] = [
   },
   {
     name: 'a range that ignores the write buffer',
-    changes: [['src/node/storage/group-rows', 'buffered.length > 0', 'false']],
+    changes: [['src/node/storage/rows/group-rows', 'buffered.length > 0', 'false']],
     invariant: 'ranges are complete',
     options: CALM,
     needs: withRows,
   },
   {
     name: 'a range that lists buffered rows beyond its end',
-    changes: [['src/node/storage/row-cursor', 'compareBytes(name, to) < 0', 'true']],
+    changes: [['src/node/storage/rows/row-cursor', 'compareBytes(name, to) < 0', 'true']],
     invariant: 'ranges are in order',
     options: CALM,
     needs: withRows,
@@ -428,7 +438,7 @@ const MOVES_AND_SITES: readonly SeedMutant[] = [
     name: 'a former owner that deletes after one confirmation (C6)',
     changes: [
       [
-        'src/node/transfer/transfer-service',
+        'src/node/repair/transfer/transfer-service',
         'version, entries, owners }',
         'version, entries, owners: owners.slice(0, 1) }',
       ],
@@ -441,7 +451,7 @@ const MOVES_AND_SITES: readonly SeedMutant[] = [
     name: 'a former owner that compares leaves with one owner only (C6)',
     changes: [
       [
-        'src/node/transfer/leaf-comparison',
+        'src/node/repair/transfer/leaf-comparison',
         'ownersIn(partition)',
         'ownersIn(partition).slice(0, 1)',
       ],
@@ -454,7 +464,7 @@ const MOVES_AND_SITES: readonly SeedMutant[] = [
     name: 'a newcomer that steps in before it is complete (C4)',
     changes: [
       [
-        'src/node/streaming/rebuild',
+        'src/node/repair/streaming/rebuild',
         '#isFilled(partition) {',
         '#isFilled(partition) { if (this.#dependencies.ring.isNext(partition)) return true;',
       ],
@@ -467,7 +477,7 @@ const MOVES_AND_SITES: readonly SeedMutant[] = [
     name: 'a cursor committed ahead of its rows (C10)',
     changes: [
       [
-        'src/node/streaming/cursors',
+        'src/node/repair/streaming/cursors',
         'store.change(() => store.putMeta(META.cursors, row))',
         "this.#parts.storage.commit([{ type: 'put', table: 'meta', key: META.cursors, value: row }], () => {})",
       ],
@@ -478,14 +488,20 @@ const MOVES_AND_SITES: readonly SeedMutant[] = [
   {
     name: 'a cursor that is one row too far (C10)',
     changes: [
-      ['src/node/streaming/stream', 'decodePage(page)', 'decodePage(page).slice(0, next && -1)'],
+      [
+        'src/node/repair/streaming/stream',
+        'decodePage(page)',
+        'decodePage(page).slice(0, next && -1)',
+      ],
     ],
     invariant: 'streams are whole',
     options: MOVES,
   },
   {
     name: 'a snapshot that counts before its pages are durable (C10)',
-    changes: [['src/node/streaming/snapshot', 'store.whenAllDurable(', '((task) => task())(']],
+    changes: [
+      ['src/node/repair/streaming/snapshot', 'store.whenAllDurable(', '((task) => task())('],
+    ],
     invariant: 'streams are whole',
     options: MOVES,
   },
@@ -493,7 +509,7 @@ const MOVES_AND_SITES: readonly SeedMutant[] = [
     name: 'a new site that serves without a snapshot of another (E5)',
     changes: [
       [
-        'src/node/streaming/rebuild',
+        'src/node/repair/streaming/rebuild',
         '#needsOtherSite(partition) {',
         '#needsOtherSite(partition) { return false;',
       ],
@@ -504,35 +520,35 @@ const MOVES_AND_SITES: readonly SeedMutant[] = [
   },
   {
     name: 'a put for all sites that waits for no other (E3)',
-    changes: [['src/node/sites/site-requests', "put.scope !== 'all'", 'true']],
+    changes: [['src/node/features/sites/site-requests', "put.scope !== 'all'", 'true']],
     invariant: 'quorums are met',
     options: SITES,
     needs: withSites,
   },
   {
     name: 'a put for one site that waits for all (E2)',
-    changes: [['src/node/sites/site-requests', "put.scope !== 'all'", 'false']],
+    changes: [['src/node/features/sites/site-requests', "put.scope !== 'all'", 'false']],
     invariant: 'requests stay in their site',
     options: SITES,
     needs: withSites,
   },
   {
     name: 'no anti-entropy between sites (E4)',
-    changes: [['src/node/sites/site-exchange', '!isResting &&', 'false &&']],
+    changes: [['src/node/features/sites/site-exchange', '!isResting &&', 'false &&']],
     invariant: 'progress',
     options: { sites: true, faults: ['site-cut'] },
     needs: (it) => withSites(it) && it.strikes.some(({ kind }) => kind === 'site-cut'),
   },
   {
     name: 'a catch-up that takes no differing record (C11)',
-    changes: [['src/node/anti-entropy/catch-up-exchanger', 'theirs !== undefined', 'false']],
+    changes: [['src/node/repair/anti-entropy/catch-up-exchanger', 'theirs !== undefined', 'false']],
     invariant: 'safe means caught up',
     options: { faults: ['kill'], nodes: 3, n: 3 },
     needs: ({ config }) => config.replica.hintsMax === 0,
   },
   {
     name: 'reaping that asks its own site alone (E8)',
-    changes: [['src/node/reap/reap-service', '...ring.nodes()', '...ring.nodesOfSite()']],
+    changes: [['src/node/repair/reap/reap-service', '...ring.nodes()', '...ring.nodesOfSite()']],
     invariant: 'progress',
     options: SITES,
     needs: (it) => withSites(it) && withReaping(it),
@@ -549,7 +565,7 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
         'globalThis.isHandoff = true; const refusal = this.#merge({ key, record }, takes); globalThis.isHandoff = false;',
       ],
       [
-        'src/node/watch/publisher',
+        'src/node/features/watch/publisher',
         'changed(key, change) {',
         'changed(key, change) { if (globalThis.isHandoff) return;',
       ],
@@ -561,8 +577,8 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
   {
     name: 'a watcher that stays with a former owner after a move (W3)',
     changes: [
-      ['src/node/watch/subscriptions', 'wanted === before', 'before.length > 0'],
-      ['src/node/watch/publisher', 'this.lost(before.filter(', 'void (before.filter('],
+      ['src/node/features/watch/subscriptions', 'wanted === before', 'before.length > 0'],
+      ['src/node/features/watch/publisher', 'this.lost(before.filter(', 'void (before.filter('],
     ],
     invariant: 'watchers catch up',
     options: { faults: ['join', 'leave', 'replace', 'weigh'] },
@@ -570,7 +586,7 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
   },
   {
     name: 'a lost message that does not close its session (W2)',
-    changes: [['src/node/watch/sequence', 'sequence > this.#heard + 1', 'false']],
+    changes: [['src/node/features/watch/sequence', 'sequence > this.#heard + 1', 'false']],
     invariant: 'watchers catch up',
     options: LOSSY,
     needs: (it) => hasWatchers(it) && it.network.loss > 0,
@@ -579,7 +595,7 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
     name: 'a watcher that reads at whichever owner notified it (W3)',
     changes: [
       [
-        'src/node/watch/subscriptions',
+        'src/node/features/watch/subscriptions',
         'if (listener.anchor !== owner) continue;',
         'listener.anchor = owner;',
       ],
@@ -592,7 +608,7 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
     name: 'a page whose open watches outlast its token (A23)',
     changes: [
       [
-        'src/node/client-api/connection-token',
+        'src/node/clients/client-api/connection-token',
         'return this.signed.fault() ?? this.signed.denialOf(needs(request));',
         'return undefined;',
       ],
@@ -617,14 +633,14 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
   },
   {
     name: 'an expiry that is not told (W5)',
-    changes: [['src/node/watch/watcher', 'this.#expiries?.set(key, nextMs);', '']],
+    changes: [['src/node/features/watch/watcher', 'this.#expiries?.set(key, nextMs);', '']],
     invariant: 'watchers catch up',
     options: CALM,
     needs: (it) => hasWatchers(it) && withExpiries(it),
   },
   {
     name: 'an ended watch that keeps its subscription',
-    changes: [['src/node/watch/watcher', 'subscriptions.delete(this);', '']],
+    changes: [['src/node/features/watch/watcher', 'subscriptions.delete(this);', '']],
     invariant: 'nothing is left running',
     options: CALM,
     needs: hasWatchers,
@@ -632,7 +648,11 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
   {
     name: 'a leaver that owns nothing taken for down (P2)',
     changes: [
-      ['src/node/pubsub/recipients', 'map.isTooLate(node)', '!ring.nodes().includes(node)'],
+      [
+        'src/node/features/pubsub/recipients',
+        'map.isTooLate(node)',
+        '!ring.nodes().includes(node)',
+      ],
     ],
     invariant: 'no subscriber is deaf',
     options: { faults: ['join', 'leave'] },
@@ -640,13 +660,15 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
   },
   {
     name: 'a repeated or overtaken message delivered (P3)',
-    changes: [['src/node/pubsub/message-router', 'if (sequence <=', 'if (false && sequence <=']],
+    changes: [
+      ['src/node/features/pubsub/message-router', 'if (sequence <=', 'if (false && sequence <='],
+    ],
     invariant: 'messages keep their order',
     options: LOSSY,
   },
   {
     name: 'a message that is not passed on within another site (P3)',
-    changes: [['src/node/pubsub/message-router', 'of onward)', 'of [])']],
+    changes: [['src/node/features/pubsub/message-router', 'of onward)', 'of [])']],
     invariant: 'messages arrive',
     options: SITES,
     needs: withSites,
@@ -656,7 +678,7 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
 const TYPED_KEYS: readonly SeedMutant[] = [
   {
     name: 'a round that removes an expired key after R answers (T1)',
-    changes: [['src/node/operations/round', 'open.holdsExpired &&', 'false &&']],
+    changes: [['src/node/features/operations/round', 'open.holdsExpired &&', 'false &&']],
     invariant: 'renewals in reach are heard',
     options: STALE_OWNERS,
     needs: withLongLifetimes,
@@ -674,7 +696,7 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     name: 'a round that goes on without an owner in reach (T1)',
     changes: [
       [
-        'src/node/operations/key-rounds',
+        'src/node/features/operations/key-rounds',
         'const isShort =',
         "if (read.type === 'failed') read = { type: 'value', degraded: true }; const isShort =",
       ],
@@ -707,7 +729,7 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     name: 'a duplicate of a forwarded operation applied (T1)',
     changes: [
       [
-        'src/node/coordinator/forwarded-requests',
+        'src/node/requests/coordinator/forwarded-requests',
         'if (this.#taken.seen(',
         "if (message.type !== 'operate' && this.#taken.seen(",
       ],
@@ -720,7 +742,7 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     name: 'a forwarded DEL that waits, and then ignores its begin-by time (A17)',
     changes: [
       [
-        'src/node/operations/operations',
+        'src/node/features/operations/operations',
         'const isRead =',
         `if (beginByMs !== undefined && operation.commands.at(-1).name === 'del') {
           const late = { ...operation, header: undefined, beginByMs: undefined };
@@ -829,16 +851,16 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     name: 'a sweep that removes typed keys whose expiry is still to come (A18)',
     changes: [
       [
-        'src/node/reap/expiry-service',
+        'src/node/repair/reap/expiry-service',
         'removableSince(record, passedMs, config.reap.expiredBytesMin, source)',
         'record.siblings.some((it) => it.expiresAt > 0) ? 0 : undefined',
       ],
       [
-        'src/node/storage/expiry-sweep',
+        'src/node/storage/store/expiry-sweep',
         'if (expiresAt > passedMs)',
         'if (expiresAt > passedMs && !isTyped)',
       ],
-      ['src/node/storage/due-index', 'one[leaf] <= passed', 'one[leaf] < NEVER'],
+      ['src/node/storage/indexes/due-index', 'one[leaf] <= passed', 'one[leaf] < NEVER'],
     ],
     invariant: 'renewed keys stay',
     options: CALM,
@@ -847,7 +869,11 @@ const TYPED_KEYS: readonly SeedMutant[] = [
   {
     name: 'a replaced segment that stays on disk (L3)',
     changes: [
-      ['src/node/storage/segment-store', "memtable.putSegment(prefix + id, 'removed')", ''],
+      [
+        'src/node/storage/collections/segment-store',
+        "memtable.putSegment(prefix + id, 'removed')",
+        '',
+      ],
     ],
     invariant: 'segments follow their record',
     options: CALM,
@@ -911,7 +937,7 @@ const TYPED_KEYS: readonly SeedMutant[] = [
   },
   {
     name: "a client's set that is dated anew by each node (T7)",
-    changes: [['src/node/operations/client-stamps', '{ stamp, ...request }', 'request']],
+    changes: [['src/node/features/operations/client-stamps', '{ stamp, ...request }', 'request']],
     invariant: 'removed stays removed',
     options: LOSSY,
     needs: withTypedKeys,
@@ -920,7 +946,7 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     name: 'a long change that overwrites what arrived between its slices (L7)',
     changes: [
       [
-        'src/node/replica/replica',
+        'src/node/requests/replica/replica',
         'write(base, contextOf(before),',
         'write(base, contextOf(base),',
       ],
@@ -970,13 +996,13 @@ const STRONG_KEYS: readonly SeedMutant[] = [
     name: 'acceptors taken from the ring (S2)',
     changes: [
       [
-        'src/node/strong/shards',
+        'src/node/features/strong/shards',
         'return this.#dependencies.rows.epochs.get(shard);',
         `const { epochs, disk } = this.#dependencies.rows;
         const acceptors = this.ownersOf(shard).map((node) => ({ node, disk }));
         return epochs.has(shard) ? { ...epochs.get(shard), acceptors } : undefined;`,
       ],
-      ['src/node/strong/epoch-changes', 'nextAcceptors(epoch, owners)', 'undefined'],
+      ['src/node/features/strong/epoch-changes', 'nextAcceptors(epoch, owners)', 'undefined'],
     ],
     invariant: 'strong keys are linearizable',
     options: { strong: true, faults: ['join', 'leave', 'shifting-majority'] },
@@ -999,7 +1025,11 @@ const STRONG_KEYS: readonly SeedMutant[] = [
   {
     name: 'reaping without a floor (S7)',
     changes: [
-      ['src/node/strong/proposer', 'Math.max(version, strongKeys', 'Math.max(0, strongKeys'],
+      [
+        'src/node/features/strong/proposer',
+        'Math.max(version, strongKeys',
+        'Math.max(0, strongKeys',
+      ],
     ],
     invariant: 'strong keys are linearizable',
     options: { ...CALM, strong: true },
@@ -1009,7 +1039,7 @@ const STRONG_KEYS: readonly SeedMutant[] = [
     name: 'a proposer that never takes up a key again after a refusal (S3)',
     changes: [
       [
-        'src/node/strong/proposer',
+        'src/node/features/strong/proposer',
         'this.#queues.delete(',
         'if (refusal === undefined) this.#queues.delete(',
       ],
@@ -1023,14 +1053,16 @@ const STRONG_KEYS: readonly SeedMutant[] = [
 const LINKS: readonly SeedMutant[] = [
   {
     name: 'of two connections of one dialler, the one met last stays (D1)',
-    changes: [['src/node/peers/peer-link', '(this.serial ?? 0) > (other.serial ?? 0)', 'false']],
+    changes: [
+      ['src/node/cluster/peers/peer-link', '(this.serial ?? 0) > (other.serial ?? 0)', 'false'],
+    ],
     invariant: 'links stay',
     options: { faults: ['restart'] },
     needs: ({ hasSecondAddresses }) => hasSecondAddresses,
   },
   {
     name: "a twin's greeting taken for a restart (D4)",
-    changes: [['src/node/peers/peers', 'this.#rivalOf(hello, route)', 'undefined']],
+    changes: [['src/node/cluster/peers/peers', 'this.#rivalOf(hello, route)', 'undefined']],
     invariant: 'links stay',
     options: { faults: ['twin'] },
     needs: ({ strikes }) => strikes.some(({ kind }) => kind === 'twin'),

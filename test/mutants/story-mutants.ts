@@ -6,14 +6,18 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   {
     name: 'no second comparison in anti-entropy',
     changes: [
-      ['src/node/anti-entropy/exchange-looks', 'rebuild.isFilling(partition) || !complete', 'true'],
+      [
+        'src/node/repair/anti-entropy/exchange-looks',
+        'rebuild.isFilling(partition) || !complete',
+        'true',
+      ],
     ],
     story: ['test/sim/repair-stories', 'writes in flight are not repaired'],
   },
   // The other owners mostly have the rows before the last link between the sites is back.
   {
     name: 'a site that has caught up once its first owners have (C11)',
-    changes: [['src/node/anti-entropy/demands', '!hasCaughtUp ||', 'true ||']],
+    changes: [['src/node/repair/anti-entropy/demands', '!hasCaughtUp ||', 'true ||']],
     story: ['test/sim/catch-up-stories', 'a site that was cut off'],
   },
   // The copy that has missed the renewal must have several siblings.
@@ -33,7 +37,9 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // Seeds restore no backups.
   {
     name: 'a page of a restore that is answered from memory (C13)',
-    changes: [['src/node/backup/restore-pages', 'store.whenAllDurable(', '((now) => now())(']],
+    changes: [
+      ['src/node/clients/backup/restore-pages', 'store.whenAllDurable(', '((now) => now())('],
+    ],
     story: ['test/sim/restore-stories', 'a page is on disk when it is answered'],
   },
   {
@@ -50,7 +56,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // Most coordinators hold the conflicting write.
   {
     name: 'a conditional put that does not read R first',
-    changes: [['src/node/coordinator/router', '&& onlyIf === undefined', '']],
+    changes: [['src/node/requests/coordinator/router', '&& onlyIf === undefined', '']],
     story: ['test/sim/operations', 'a coordinator that has not got the value itself'],
   },
   // One node must lack two keys in a row.
@@ -75,7 +81,11 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   {
     name: 'an incomplete owner that lists keys (C7)',
     changes: [
-      ['src/node/coordinator/scans', '!completeness.isComplete(partitionId(partition))', 'false'],
+      [
+        'src/node/requests/coordinator/scans',
+        '!completeness.isComplete(partitionId(partition))',
+        'false',
+      ],
     ],
     story: ['test/sim/repair-stories', 'a node that is not whole is no list of a scan'],
   },
@@ -84,7 +94,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     name: 'a get that joins a read under way (A16)',
     changes: [
       [
-        'src/node/coordinator/batches',
+        'src/node/requests/coordinator/batches',
         'this.#shared.read(get, deadline, membersOf(group), (reply) => this.#answerAll(group, reply));',
         `if (this.reading) return void this.reading.push(...group);
         this.reading = group;
@@ -101,7 +111,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     name: 'a put that gets the context of another in its batch',
     changes: [
       [
-        'src/node/coordinator/batches',
+        'src/node/requests/coordinator/batches',
         'acks, durable, context }',
         'acks, durable, context: written.at(-1).context }',
       ],
@@ -112,8 +122,16 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   {
     name: 'a cursor that survives another source (C10)',
     changes: [
-      ['src/node/streaming/cursors', 'cursor?.source === basis.source', 'cursor !== undefined'],
-      ['src/node/streaming/cursors', 'cursor.sourceGeneration === basis.sourceGeneration &&', ''],
+      [
+        'src/node/repair/streaming/cursors',
+        'cursor?.source === basis.source',
+        'cursor !== undefined',
+      ],
+      [
+        'src/node/repair/streaming/cursors',
+        'cursor.sourceGeneration === basis.sourceGeneration &&',
+        '',
+      ],
     ],
     story: ['test/sim/stream-stories', 'so does another source'],
   },
@@ -122,7 +140,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     name: 'a former owner that deletes a leaf which has changed (C6)',
     changes: [
       [
-        'src/node/transfer/leaf-comparison',
+        'src/node/repair/transfer/leaf-comparison',
         'leaves[leaf] === this.#confirmed[leaf]',
         'this.#confirmed[leaf] !== NO_HASH',
       ],
@@ -132,13 +150,15 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // Peers nearly always tell the node that its disk is behind.
   {
     name: 'a copied directory taken for the original (C7)',
-    changes: [['src/node/replica/completeness', 'written === storage.birthmark()', 'true']],
+    changes: [
+      ['src/node/requests/replica/completeness', 'written === storage.birthmark()', 'true'],
+    ],
     story: ['test/sim/backup-stories', 'a directory that was copied knows it'],
   },
   // Seeds take no backups.
   {
     name: 'a backup that trusts the leaves of a disk that lost rows (C12)',
-    changes: [['src/node/backup/entry-pages', 'sums[leaf] !== tree.leafAt(leaf)', 'false']],
+    changes: [['src/node/clients/backup/entry-pages', 'sums[leaf] !== tree.leafAt(leaf)', 'false']],
     story: ['test/sim/backup-page-stories', 'a row that the primary has lost'],
   },
   {
@@ -150,7 +170,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     name: 'a backup that compares leaves before they are durable (C12)',
     changes: [
       [
-        'src/node/backup/backup-commands',
+        'src/node/clients/backup/backup-commands',
         'store.whenAllDurable(() => answer(told))',
         'answer(told)',
       ],
@@ -197,29 +217,33 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // The first owner must miss the last renewal, and sweep before that reaches it.
   {
     name: 'an expired key removed although another node has renewed it (A18)',
-    changes: [['src/node/reap/expired-keys', '!sameRecord(merged, asked) ||', '']],
+    changes: [['src/node/repair/reap/expired-keys', '!sameRecord(merged, asked) ||', '']],
     story: ['test/sim/expiry-stories', 'a key survives a renewal that was missed by'],
   },
   // Every node must lose its epochs at once.
   {
     name: 'first epochs that are agreed twice (S2)',
     changes: [
-      ['src/node/strong/first-epochs', 'earlier === undefined && this.#isFounded(home)', 'false'],
+      [
+        'src/node/features/strong/first-epochs',
+        'earlier === undefined && this.#isFounded(home)',
+        'false',
+      ],
     ],
     story: ['test/sim/strong-stories', 'nodes that have all lost their epochs'],
   },
   // The successor must arrive after the change of epoch, and another change must follow.
   {
     name: 'a successor that is applied in a later epoch (S6)',
-    changes: [['src/node/strong/proposer', '=> epoch !== known', '=> false']],
-    story: ['test/node/strong/proposer', 'refuses the successor of an earlier epoch'],
+    changes: [['src/node/features/strong/proposer', '=> epoch !== known', '=> false']],
+    story: ['test/node/features/strong/proposer', 'refuses the successor of an earlier epoch'],
   },
   // The reads of the partition must never pause.
   {
     name: 'a disk that is asked for again at each objection (S6)',
     changes: [
       [
-        'src/node/strong/epoch-changes',
+        'src/node/features/strong/epoch-changes',
         'disk !== undefined && isAmong(acceptors, { node, disk })',
         'true',
       ],
@@ -229,27 +253,33 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // The message must be lost on a link that holds, and no request may follow.
   {
     name: 'a new disk name that is told only once (S6)',
-    changes: [['src/node/strong/epoch-changes', "send(node, { type: 'strong.renamed' })", '']],
+    changes: [
+      ['src/node/features/strong/epoch-changes', "send(node, { type: 'strong.renamed' })", ''],
+    ],
     story: ['test/sim/strong-stories', 'nobody heard that it took a new disk name'],
   },
   // The false suspicion soon passes.
   {
     name: 'a pong that counts for a later ping (E7)',
-    changes: [['src/node/peers/peer-link', '|| askedAtMs < this.#pingAtMs', '']],
+    changes: [['src/node/cluster/peers/peer-link', '|| askedAtMs < this.#pingAtMs', '']],
     story: ['test/sim/link-stories', 'peers in a far site stay healthy'],
   },
   // A peer must meet the twin first, and the original within the twin's short life.
   {
     name: 'an original that exits when a peer keeps to its twin (D4)',
     changes: [
-      ['src/node/peers/twin-checks', 'clock.monotonicMs() - this.#startedAtMs < knownMs', 'true'],
+      [
+        'src/node/cluster/peers/twin-checks',
+        'clock.monotonicMs() - this.#startedAtMs < knownMs',
+        'true',
+      ],
     ],
     story: ['test/sim/twin-stories', 'an original that a peer meets second'],
   },
   // A pong must be under way for longer than its sender takes to restart.
   {
     name: 'any pong taken for a sign of a twin (D4)',
-    changes: [['src/node/peers/twin-checks', 'check.pings.includes(sentAtMs)', 'true']],
+    changes: [['src/node/cluster/peers/twin-checks', 'check.pings.includes(sentAtMs)', 'true']],
     story: ['test/sim/twin-stories', 'a late pong'],
   },
   // The acceptor must restart between the two phases of a rival.
@@ -257,7 +287,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     name: 'a promise to a peer that is not synced (S3)',
     changes: [
       [
-        'src/node/strong/acceptor-service',
+        'src/node/features/strong/acceptor-service',
         'rows.whenDurable(',
         "if (answer.type === 'strong.promised' && question.ballot.proposer !== this.#dependencies.start) reply(answer); else rows.whenDurable(",
       ],
@@ -267,22 +297,26 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // The node that computes the change must also coordinate a plain write of the key.
   {
     name: 'a long change that goes on from a write which is not the last any more (L7)',
-    changes: [['src/node/operations/round', '&& open.reopen()', '&& (open.reopen() || true)']],
+    changes: [
+      ['src/node/features/operations/round', '&& open.reopen()', '&& (open.reopen() || true)'],
+    ],
     story: ['test/sim/slice-stories', 'a delete that the same node writes'],
   },
   // The change must time out while it is still being computed.
   {
     name: 'a long change that is written after its time (L7)',
-    changes: [['src/node/operations/round', '!waiting.isQueued || !mayBegin(waiting)', 'false']],
+    changes: [
+      ['src/node/features/operations/round', '!waiting.isQueued || !mayBegin(waiting)', 'false'],
+    ],
     story: ['test/sim/slice-stories', 'never written'],
   },
   // The operation must share a round with a longer one, and time out before it begins.
   {
     name: 'an operation that is taken into a long round after its time (L7)',
     changes: [
-      ['src/node/operations/round', '&& isOver(next)', '&& false'],
+      ['src/node/features/operations/round', '&& isOver(next)', '&& false'],
       [
-        'src/node/operations/round',
+        'src/node/features/operations/round',
         'next.value; if (round.some(isOver))',
         'next.value; if (false)',
       ],
@@ -292,7 +326,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // Only its deadline forbids the change, and its client was told that the outcome is unknown.
   {
     name: 'a strong change that is proposed after its time (S3)',
-    changes: [['src/node/strong/proposer', 'round.members.some(isOver)', 'false']],
+    changes: [['src/node/features/strong/proposer', 'round.members.some(isOver)', 'false']],
     story: ['test/sim/slice-stories', 'is not proposed'],
   },
   // Three reads of a key must meet at one node, with a write between the second and the third.
@@ -300,7 +334,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     name: 'a strong read that takes the answer of an earlier one (S4)',
     changes: [
       [
-        'src/node/strong/shared-reads',
+        'src/node/features/strong/shared-reads',
         'this.#share(target, reads, waiting);',
         'waiting.forEach((each) => each.hear(reply));',
       ],
@@ -311,31 +345,35 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // write.
   {
     name: 'saved times of a leaf that has changed since (A21)',
-    changes: [['src/node/storage/due-index', 'expiry[leaf] = excess[leaf] = 0', ';']],
-    story: ['test/node/storage/due-index', 'after a crash'],
+    changes: [['src/node/storage/indexes/due-index', 'expiry[leaf] = excess[leaf] = 0', ';']],
+    story: ['test/node/storage/indexes/due-index', 'after a crash'],
   },
   // The only disk with the first removal must be lost, and the memory of the other nodes.
   {
     name: 'a write that changes nothing, acknowledged without its disks (T1)',
-    changes: [['src/node/operations/round', 'lacksDisks(dependencies, round, open)', 'false']],
+    changes: [
+      ['src/node/features/operations/round', 'lacksDisks(dependencies, round, open)', 'false'],
+    ],
     story: ['test/sim/operation-stories', 'a removal that finds nothing'],
   },
   // A delete must wait at a frozen owner while the key still takes other changes.
   {
     name: 'a forwarded operation without a begin-by time (A17)',
-    changes: [['src/node/operations/operations', 'deadlines.onClockOf(to, withinMs)', 'undefined']],
+    changes: [
+      ['src/node/features/operations/operations', 'deadlines.onClockOf(to, withinMs)', 'undefined'],
+    ],
     story: ['test/sim/late-write-stories', 'given up in its owner'],
   },
   // An outcome that is unknown without need breaks no invariant.
   {
     name: 'a late operation that is sent again with less time than it had (A17)',
-    changes: [['src/node/operations/operations', 'withinMs < tooShortMs ||', '']],
+    changes: [['src/node/features/operations/operations', 'withinMs < tooShortMs ||', '']],
     story: ['test/sim/late-write-stories', 'with less time than it had'],
   },
   // Two writes of one client must meet at a node just as its reads stop missing the page cache.
   {
     name: 'a request that passes an earlier one at the prefetch gate (A22)',
-    changes: [['src/node/storage/prefetch-gate', 'this.#queues.size > 0 &&', 'false &&']],
+    changes: [['src/node/storage/store/prefetch-gate', 'this.#queues.size > 0 &&', 'false &&']],
     story: ['test/sim/cold-stories', 'keep their order'],
   },
   // The disk must take longer than the request has.
@@ -343,7 +381,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     name: 'a write that gets its whole time after a prefetch (A22)',
     changes: [
       [
-        'src/node/client-api/client-handler',
+        'src/node/clients/client-api/client-handler',
         'try { resume(request, answer, deadline',
         'try { resume(request, answer, deadline.step(request.timeoutMs)',
       ],
@@ -353,18 +391,20 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // A strong key must be written after its shard's sweep, and the node restart before the next.
   {
     name: 'a saved time of a shard whose rows have changed since (A21)',
-    changes: [['src/node/strong/sweep-times', 'if (this.#times.delete(shard))', 'if (false)']],
+    changes: [
+      ['src/node/features/strong/sweep-times', 'if (this.#times.delete(shard))', 'if (false)'],
+    ],
     story: ['test/sim/cold-stories', 'only those shards'],
   },
   // No invariant bounds the rate of a move.
   {
     name: 'a floor of moves that never gives way',
-    changes: [['src/node/streaming/stream-pace', 'admission.isOverloaded', 'false']],
+    changes: [['src/node/repair/streaming/stream-pace', 'admission.isOverloaded', 'false']],
     story: ['test/sim/admission-stories', 'the floor of a'],
   },
   {
     name: 'a floor of missing copies that gives way',
-    changes: [['src/node/streaming/stream-pace', 'if (isShortOfCopy)', 'if (false)']],
+    changes: [['src/node/repair/streaming/stream-pace', 'if (isShortOfCopy)', 'if (false)']],
     story: ['test/sim/admission-stories', 'missing copies keep their floor'],
   },
   // In the seeds only pages have signed tokens, and they send nothing but ordinary watches.
@@ -375,35 +415,39 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   },
   {
     name: 'pushes that spend the budget of requests (A23)',
-    changes: [['src/node/client-api/signed-connection', "#spend('pushes',", "#spend('requests',"]],
+    changes: [
+      ['src/node/clients/client-api/signed-connection', "#spend('pushes',", "#spend('requests',"],
+    ],
     story: ['test/sim/signed-budgets', 'a large list'],
   },
   {
     name: 'a MORE that is free without a batch (A23)',
-    changes: [['src/node/client-api/connection-watches', '?.isAsked === false', '!== undefined']],
+    changes: [
+      ['src/node/clients/client-api/connection-watches', '?.isAsked === false', '!== undefined'],
+    ],
     story: ['test/sim/signed-budgets', 'any other MORE'],
   },
   {
     name: 'a range whose dead rows cost its subject nothing (A23)',
-    changes: [['src/node/coordinator/ranges', 'stepsOfAnswer(answer)', '0']],
+    changes: [['src/node/requests/coordinator/ranges', 'stepsOfAnswer(answer)', '0']],
     story: ['test/sim/signed-budgets', 'expired rows'],
   },
   {
     name: 'an option of a holder that is not on the list (A23)',
-    changes: [['src/node/client-api/signed-requests', 'allowed.has(field) ||', 'true ||']],
+    changes: [['src/node/clients/client-api/signed-requests', 'allowed.has(field) ||', 'true ||']],
     story: ['test/sim/signed-requests', 'other quorums'],
   },
   {
     name: 'a watch that outlives the grant of a renewed token (A23)',
     changes: [
-      ['src/node/client-api/signed-connection', 'this.#take(token); this.#askLater();', ''],
+      ['src/node/clients/client-api/signed-connection', 'this.#take(token); this.#askLater();', ''],
     ],
     story: ['test/sim/signed-stories', 'what the new token does not grant'],
   },
   // Seeds promise no order among requests that are under way together.
   {
     name: 'a get that overtakes an operation in its stages (A24)',
-    changes: [['src/node/client-api/client-handler', 'stages.flushOperations();', ';']],
+    changes: [['src/node/clients/client-api/client-handler', 'stages.flushOperations();', ';']],
     story: ['test/sim/stage-stories', 'in the order in which they came'],
   },
   // A command that is dropped with its connection has an unknown outcome.

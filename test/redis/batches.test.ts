@@ -5,7 +5,7 @@ import { bytesOfString } from '../../src/core/base/ids.ts';
 import { withKnobs } from '../../src/core/base/knobs.ts';
 import { FEATURES } from '../../src/core/ring/features.ts';
 import { DEFAULT_SITE } from '../../src/core/ring/sites.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { RedisPort, factsOf } from '../../src/redis/redis-port.ts';
 import { World } from '../../src/sim/world/world.ts';
 import { until } from '../sim/cluster.ts';

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startNode } from '../../src/index.ts';
-import { carryMarks } from '../../src/node/replica/completeness.ts';
+import { carryMarks } from '../../src/node/requests/replica/completeness.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { ROOT, buildAt } from './build.ts';
 

@@ -2,7 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { tableOf } from '../../src/cli/admin/status.ts';
 import { startNode } from '../../src/index.ts';
-import { configWith } from '../../src/node/config/settings.ts';
+import { configWith } from '../../src/node/runtime/config/settings.ts';
 import { logMemory } from '../../src/server/memory.ts';
 import { suite } from '../suite.ts';
 

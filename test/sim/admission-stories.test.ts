@@ -1,7 +1,7 @@
 /** Background work yields to clients and never stops (paper § 6.5). */
 import * as assert from 'node:assert/strict';
 import { hexOf, keyOfText, nodeId, putId } from '../../src/core/base/ids.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import type { Host, World } from '../../src/sim/world/world.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';

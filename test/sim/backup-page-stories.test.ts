@@ -10,7 +10,7 @@ import { keyOfText } from '../../src/core/base/ids.ts';
 import { rowKey } from '../../src/core/base/row-keys.ts';
 import { decodeRecord } from '../../src/core/record/record-bytes.ts';
 import { shownValues } from '../../src/core/record/record.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { suite } from '../suite.ts';
 import { NO_LOG, cluster, codeOf, until } from './cluster.ts';
 

@@ -3,7 +3,7 @@ import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { bytesOfKey, keyOfText } from '../../src/core/base/ids.ts';
 import { encodeRecord } from '../../src/core/record/record-bytes.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { checkTrees, rootsAreEqual } from '../../src/sim/checkers/checks.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import type { PeerMessage } from '../../src/wire/peer-messages.ts';

@@ -2,7 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { Recorder } from '../../src/inspector/recorder/recorder.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { suite } from '../suite.ts';
 import { codeOf, until } from './cluster.ts';
 import { KEY, lastOf, requestOf, send, typed } from './typed-cluster.ts';

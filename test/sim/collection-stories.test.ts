@@ -5,7 +5,7 @@ import { keyOfText } from '../../src/core/base/ids.ts';
 import { rowKey } from '../../src/core/base/row-keys.ts';
 import { countIn } from '../../src/core/datatypes/collections.ts';
 import { COLLECTIONS, FEATURES } from '../../src/core/ring/features.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
 import { REAPING, codeOf, until } from './cluster.ts';

@@ -4,7 +4,7 @@
 import * as assert from 'node:assert/strict';
 import { Session } from 'node:inspector';
 import { keyOfText } from '../../src/core/base/ids.ts';
-import { writeLogLimitsOf } from '../../src/node/storage/write-log.ts';
+import { writeLogLimitsOf } from '../../src/node/storage/log/write-log.ts';
 import { decodePeerFrame, encodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
 import { requestOf, typed } from './typed-cluster.ts';

@@ -3,7 +3,7 @@ import * as assert from 'node:assert/strict';
 import { EVERY_DATABASE, databaseKey } from '../../src/core/base/databases.ts';
 import { bytesOfString } from '../../src/core/base/ids.ts';
 import { DATABASES, FEATURES } from '../../src/core/ring/features.ts';
-import { featureAwaitedBy } from '../../src/node/membership/message-features.ts';
+import { featureAwaitedBy } from '../../src/node/cluster/membership/message-features.ts';
 import { suite } from '../suite.ts';
 import { codeOf } from './cluster.ts';
 import { KEY, typed } from './typed-cluster.ts';

@@ -12,7 +12,7 @@ import {
 } from '../../src/client/datatypes/mergeable.ts';
 import { CoterieError } from '../../src/core/base/errors.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
-import { parsePrefixDefaults } from '../../src/node/coordinator/prefix-defaults.ts';
+import { parsePrefixDefaults } from '../../src/node/requests/coordinator/prefix-defaults.ts';
 import { LifeClock } from '../../src/sim/runtime/clock.ts';
 import { World } from '../../src/sim/world/world.ts';
 import type { HandledReply } from '../../src/wire/client-messages.ts';

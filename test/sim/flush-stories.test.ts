@@ -1,7 +1,7 @@
 /** When replicas write what they hold in memory only (paper § 6.1). */
 import * as assert from 'node:assert/strict';
 import { keyOfText } from '../../src/core/base/ids.ts';
-import type { Config } from '../../src/node/config/config.ts';
+import type { Config } from '../../src/node/runtime/config/config.ts';
 import { suite } from '../suite.ts';
 import { cluster, codeOf } from './cluster.ts';
 

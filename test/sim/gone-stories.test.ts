@@ -1,7 +1,7 @@
 /** An operator ends a removed node's time to return, and the node comes back anyway (RULES C8). */
 import * as assert from 'node:assert/strict';
 import { keyOfText } from '../../src/core/base/ids.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { suite } from '../suite.ts';
 import { clusterOf, codeOf, until } from './cluster.ts';
 

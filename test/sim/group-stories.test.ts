@@ -5,10 +5,10 @@ import { rowKey } from '../../src/core/base/row-keys.ts';
 import { leafOf } from '../../src/core/merkle/merkle.ts';
 import { encodeRecord } from '../../src/core/record/record-bytes.ts';
 import { contextOf, write } from '../../src/core/record/record.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { checkTrees, rootsAreEqual } from '../../src/sim/checkers/checks.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
-import { recordOf } from '../node/storage/store-bench.ts';
+import { recordOf } from '../node/storage/store/store-bench.ts';
 import { suite } from '../suite.ts';
 import { NO_LOG, REAPING, clusterOf, codeOf } from './cluster.ts';
 

@@ -5,7 +5,7 @@
  */
 import * as assert from 'node:assert/strict';
 import { COMMANDS } from '../../src/core/datatypes/commands/table.ts';
-import { CapabilitySet } from '../../src/node/capability/capability-set.ts';
+import { CapabilitySet } from '../../src/node/runtime/capability/capability-set.ts';
 import { PORT_COMMANDS } from '../../src/redis/commands/table.ts';
 import { suite } from '../suite.ts';
 import { CASES, LARGE_GROUP, LARGE_KEYS } from './heavy/cases.ts';

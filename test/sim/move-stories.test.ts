@@ -2,7 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { keyOfText, nodeId } from '../../src/core/base/ids.ts';
 import type { MembershipChange } from '../../src/core/ring/members.ts';
-import type { MembershipPlan } from '../../src/node/membership/membership-plan.ts';
+import type { MembershipPlan } from '../../src/node/cluster/membership/membership-plan.ts';
 import { checkTrees, rootsAreEqual } from '../../src/sim/checkers/checks.ts';
 import type { Host, World } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';

@@ -2,7 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { keyOfText, nodeId } from '../../src/core/base/ids.ts';
 import { encodeRecord } from '../../src/core/record/record-bytes.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import type { Host, World } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';
 import { REAPING, cluster, codeOf, until } from './cluster.ts';

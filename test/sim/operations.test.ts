@@ -6,8 +6,8 @@ import type { Key } from '../../src/core/base/ids.ts';
 import { Desk } from '../../src/inspector/desk.ts';
 import { Recorder } from '../../src/inspector/recorder/recorder.ts';
 import type { Gauges } from '../../src/inspector/data/records.ts';
-import type { Config } from '../../src/node/config/config.ts';
-import { parsePrefixDefaults } from '../../src/node/coordinator/prefix-defaults.ts';
+import type { Config } from '../../src/node/runtime/config/config.ts';
+import { parsePrefixDefaults } from '../../src/node/requests/coordinator/prefix-defaults.ts';
 import { randomStream } from '../../src/sim/runtime/random.ts';
 import { World } from '../../src/sim/world/world.ts';
 import type {

@@ -3,7 +3,7 @@ import * as assert from 'node:assert/strict';
 import { whole } from '../../src/core/base/slices.ts';
 import { byteString, bytesOfString } from '../../src/core/base/ids.ts';
 import { Recorder } from '../../src/inspector/recorder/recorder.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';

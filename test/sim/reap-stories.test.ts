@@ -2,8 +2,8 @@
 import * as assert from 'node:assert/strict';
 import { keyOfText, putId } from '../../src/core/base/ids.ts';
 import { encodeRecord } from '../../src/core/record/record-bytes.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
-import type { Config } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
+import type { Config } from '../../src/node/runtime/config/config.ts';
 import { rootsAreEqual } from '../../src/sim/checkers/checks.ts';
 import type { Host } from '../../src/sim/world/world.ts';
 import type { PutCommand } from '../../src/wire/peer-messages.ts';

@@ -1,9 +1,9 @@
 /** How replicas heal without anybody asking (paper § 4.7; RULES C4, C7). */
 import * as assert from 'node:assert/strict';
 import { keyOfText } from '../../src/core/base/ids.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
-import type { Config } from '../../src/node/config/config.ts';
-import type { RepairStatus } from '../../src/node/anti-entropy/repair-commands.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
+import type { Config } from '../../src/node/runtime/config/config.ts';
+import type { RepairStatus } from '../../src/node/repair/anti-entropy/repair-commands.ts';
 import { checkTrees, rootsAreEqual } from '../../src/sim/checkers/checks.ts';
 import type { Host, World } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';

@@ -5,7 +5,7 @@ import type { Standing } from '../../src/core/backup/backup.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { leafOf } from '../../src/core/merkle/merkle.ts';
 import { partitionOf } from '../../src/core/ring/ring.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { checkTrees, rootsAreEqual } from '../../src/sim/checkers/checks.ts';
 import { LOG_TABLE } from '../../src/ports/storage.ts';
 import { HASTY_LOG } from '../../src/sim/world/world.ts';

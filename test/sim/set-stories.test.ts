@@ -3,7 +3,7 @@ import * as assert from 'node:assert/strict';
 import { connectOn } from '../../src/client/api/connect.ts';
 import { json } from '../../src/client/datatypes/codecs.ts';
 import { nodeMd5 } from '../../src/client/transport/node-socket.ts';
-import { parsePrefixDefaults } from '../../src/node/coordinator/prefix-defaults.ts';
+import { parsePrefixDefaults } from '../../src/node/requests/coordinator/prefix-defaults.ts';
 import { LifeClock } from '../../src/sim/runtime/clock.ts';
 import { loseAnswer, simulated, simulatedStrong } from '../client/simulated.ts';
 import { suite } from '../suite.ts';

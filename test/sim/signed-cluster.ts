@@ -2,7 +2,7 @@
 import { readTokens } from '../../src/adapters/credentials.ts';
 import { connectOn } from '../../src/client/api/connect.ts';
 import { nodeMd5 } from '../../src/client/transport/node-socket.ts';
-import { parsePrefixDefaults } from '../../src/node/coordinator/prefix-defaults.ts';
+import { parsePrefixDefaults } from '../../src/node/requests/coordinator/prefix-defaults.ts';
 import { LifeClock } from '../../src/sim/runtime/clock.ts';
 import { decodeServerReply } from '../../src/wire/reply-codec.ts';
 import { encodeClientRequest } from '../../src/wire/request-encoder.ts';

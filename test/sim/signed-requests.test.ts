@@ -4,7 +4,7 @@ import { json } from '../../src/client/datatypes/codecs.ts';
 import { databaseKey } from '../../src/core/base/databases.ts';
 import { rowKey } from '../../src/core/base/row-keys.ts';
 import { COMMANDS } from '../../src/core/datatypes/commands/table.ts';
-import { SIGNED_COMMANDS } from '../../src/node/client-api/signed-requests.ts';
+import { SIGNED_COMMANDS } from '../../src/node/clients/client-api/signed-requests.ts';
 import { OPS } from '../../src/wire/client-messages.ts';
 import { suite } from '../suite.ts';
 import { followed, signedCluster } from './signed-cluster.ts';

@@ -1,7 +1,7 @@
 /** What lands between the slices of a long read or change (RULES L6, L7). */
 import * as assert from 'node:assert/strict';
 import { keyOfText } from '../../src/core/base/ids.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { suite } from '../suite.ts';
 import { until } from './cluster.ts';
 import { KEY, lastOf, requestOf, send, typed } from './typed-cluster.ts';

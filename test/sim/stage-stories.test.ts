@@ -2,8 +2,8 @@
 import * as assert from 'node:assert/strict';
 import { marksOf } from '../../src/core/base/errors.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
-import { Replica } from '../../src/node/replica/replica.ts';
-import { RecordStore } from '../../src/node/storage/record-store.ts';
+import { Replica } from '../../src/node/requests/replica/replica.ts';
+import { RecordStore } from '../../src/node/storage/store/record-store.ts';
 import { suite } from '../suite.ts';
 import { cluster, codeOf } from './cluster.ts';
 import { KEY, lastOf, requestOf } from './typed-cluster.ts';

@@ -1,7 +1,7 @@
 /** Single stories on a simulated cluster: each refusal writes nothing, each rare path is walked once. */
 import * as assert from 'node:assert/strict';
 import { keyOfText, putId } from '../../src/core/base/ids.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import type { Node } from '../../src/node/node.ts';
 import type { Host } from '../../src/sim/world/world.ts';
 import type { HandledReply } from '../../src/wire/client-messages.ts';

@@ -2,10 +2,10 @@
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
-import { decodeLogRow } from '../../src/node/storage/log-rows.ts';
-import { Row, keyOfRecordKey } from '../../src/node/storage/stored.ts';
-import { decodePage } from '../../src/node/streaming/page.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
+import { decodeLogRow } from '../../src/node/storage/log/log-rows.ts';
+import { Row, keyOfRecordKey } from '../../src/node/storage/rows/stored.ts';
+import { decodePage } from '../../src/node/repair/streaming/page.ts';
 import { checkTrees } from '../../src/sim/checkers/checks.ts';
 import { HASTY_LOG } from '../../src/sim/world/world.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';

@@ -1,8 +1,14 @@
 /** `coterie config`: every setting, and with `--effective` its value and where it comes from. */
 import type { Command } from 'commander';
-import { settingsDocument } from '../../node/config/settings-document.ts';
-import { SETTINGS, configFrom, flagOf, readable, variableOf } from '../../node/config/settings.ts';
-import type { Effective, Setting } from '../../node/config/settings.ts';
+import { settingsDocument } from '../../node/runtime/config/settings-document.ts';
+import {
+  SETTINGS,
+  configFrom,
+  flagOf,
+  readable,
+  variableOf,
+} from '../../node/runtime/config/settings.ts';
+import type { Effective, Setting } from '../../node/runtime/config/settings.ts';
 import { asUsage, settingsOf, withSettings } from '../shared/settings.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import type { Client } from '../../client/index.ts';

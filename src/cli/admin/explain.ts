@@ -3,7 +3,7 @@ import { ageText } from '../../core/base/age-text.ts';
 import type { Command } from 'commander';
 import type { KeyItem } from '../../client/calls/inputs.ts';
 import type { Client } from '../../client/index.ts';
-import type { Explained, HintsShown, TopKeys } from '../../node/admin/operator-commands.ts';
+import type { Explained, HintsShown, TopKeys } from '../../node/clients/admin/operator-commands.ts';
 import { integer } from '../shared/exit.ts';
 import { expiryText } from '../shared/expiry-text.ts';
 import { keyItemFrom, withKeyOrRow } from '../shared/key-input.ts';

@@ -1,7 +1,7 @@
 /** `coterie features`: shows the cluster features, and enables those that were held back. */
 import type { Command } from 'commander';
 import { pendingText } from '../../core/ring/features.ts';
-import type { FeaturesAnswer } from '../../node/membership/feature-commands.ts';
+import type { FeaturesAnswer } from '../../node/cluster/membership/feature-commands.ts';
 import { withConnection } from '../data/data.ts';
 import { ask, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
-import type { GoneResult } from '../../node/membership/gone-command.ts';
+import type { GoneResult } from '../../node/cluster/membership/gone-command.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { printable } from '../shared/terminal.ts';
 import { ask } from './operator.ts';

@@ -14,7 +14,7 @@ import { CoterieError } from '../../client/index.ts';
 import { nodeClock, nodeRandom } from '../../client/transport/node-socket.ts';
 import type { Ending, Transport } from '../../client/transport/transport.ts';
 import type { Status } from '../../index.ts';
-import type { Relayed } from '../../node/admin/admin-relay.ts';
+import type { Relayed } from '../../node/clients/admin/admin-relay.ts';
 import { openClient, urlsOf } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
 

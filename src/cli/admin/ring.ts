@@ -1,7 +1,7 @@
 /** `coterie ring`: how much each node holds, and who owns a key. */
 import type { Command } from 'commander';
 import type { Client } from '../../client/index.ts';
-import type { RingOwners, RingShown } from '../../node/admin/operator-commands.ts';
+import type { RingOwners, RingShown } from '../../node/clients/admin/operator-commands.ts';
 import { integer, usage } from '../shared/exit.ts';
 import { keyFrom, withKey } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';

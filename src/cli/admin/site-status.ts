@@ -6,7 +6,7 @@ import { bytesText } from '../../core/base/bytes-text.ts';
 import type { Status } from '../../index.ts';
 import { isFarBehind, siteFigures } from '../../inspector/data/site-figures.ts';
 import type { AllSiteFigures, NodeLinks, SitePair } from '../../inspector/data/site-figures.ts';
-import type { Relayed } from '../../node/admin/admin-relay.ts';
+import type { Relayed } from '../../node/clients/admin/admin-relay.ts';
 import { tableText } from '../shared/table.ts';
 import { nodesIn } from './operator.ts';
 

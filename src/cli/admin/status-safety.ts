@@ -1,8 +1,8 @@
 /** Judges from the statuses of all nodes whether one more node may be stopped. */
 import { majorityOf } from '../../core/strong/ballots.ts';
 import type { Status } from '../../index.ts';
-import { obstaclesAmong } from '../../node/admin/safety.ts';
-import { DEFAULT_CONFIG } from '../../node/config/config.ts';
+import { obstaclesAmong } from '../../node/clients/admin/safety.ts';
+import { DEFAULT_CONFIG } from '../../node/runtime/config/config.ts';
 import { answered, nodesIn } from './operator.ts';
 import type { OfNode } from './operator.ts';
 

@@ -1,7 +1,11 @@
 /** Words the answers about strong keys for people. */
 import { counted } from '../../core/base/counted.ts';
 import type { Standing } from '../../core/strong/acceptor.ts';
-import type { Recovery, StrongKeyReport, StrongStatus } from '../../node/strong/strong-commands.ts';
+import type {
+  Recovery,
+  StrongKeyReport,
+  StrongStatus,
+} from '../../node/features/strong/strong-commands.ts';
 import { byName, tableText } from '../shared/table.ts';
 
 export const statusText = (status: StrongStatus): string => {

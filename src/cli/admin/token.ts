@@ -1,7 +1,7 @@
 /** `coterie token` and `coterie secret`: tokens for clients, and secrets for clusters. */
 import { randomBytes } from 'node:crypto';
 import type { Command } from 'commander';
-import { tokenHash } from '../../node/client-api/client-access.ts';
+import { tokenHash } from '../../node/clients/client-api/client-access.ts';
 import { nodeDigest } from '../../adapters/node-digest.ts';
 import { textOfFile } from '../../adapters/text-file.ts';
 import { signToken } from '../../client/sign-token.ts';

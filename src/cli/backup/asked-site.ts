@@ -1,7 +1,7 @@
 /** A backup reads one site and a restore writes to one: that of the node which the command asks. */
 import type { Client } from '../../client/index.ts';
 import type { Status } from '../../index.ts';
-import type { RingShown } from '../../node/admin/operator-commands.ts';
+import type { RingShown } from '../../node/clients/admin/operator-commands.ts';
 import { ask, nodesIn } from '../admin/operator.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 

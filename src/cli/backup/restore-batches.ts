@@ -9,8 +9,8 @@ import type { RecordOfKey } from '../../core/record/record.ts';
 import { positionOf } from '../../core/ring/position.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
 import { versionIn } from '../../core/strong/register.ts';
-import { isHeader } from '../../node/replica/incoming-records.ts';
-import { encodeStored, recordBytesIn, recordKey } from '../../node/storage/stored.ts';
+import { isHeader } from '../../node/requests/replica/incoming-records.ts';
+import { encodeStored, recordBytesIn, recordKey } from '../../node/storage/rows/stored.ts';
 
 /** A row of a page also has the name and the bytes under which the owners store it. */
 export type BatchRow = BackupRow & {

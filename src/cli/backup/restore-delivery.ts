@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { CoterieError } from '../../client/index.ts';
 import { hasPage, holdersIn, restoredUnder } from '../../core/backup/restore-quorum.ts';
 import type { Quorum, Receipt } from '../../core/backup/restore-quorum.ts';
-import type { RingOwners } from '../../node/admin/operator-commands.ts';
+import type { RingOwners } from '../../node/clients/admin/operator-commands.ts';
 import { ownersOf } from '../admin/ring.ts';
 import type { Batch } from './restore-batches.ts';
 import { reasonOf } from './restore-nodes.ts';

@@ -6,7 +6,7 @@ import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
 import { PAGE_FORM } from '../../core/backup/restore-quorum.ts';
 import type { Status } from '../../index.ts';
-import type { RestorePlan } from '../../node/backup/restore-pages.ts';
+import type { RestorePlan } from '../../node/clients/backup/restore-pages.ts';
 import { reachNode } from '../admin/node-clients.ts';
 import { ask, statusOf } from '../admin/operator.ts';
 import type { ConnectionFlags } from '../data/data.ts';

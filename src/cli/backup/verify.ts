@@ -15,7 +15,7 @@ import { positionOf } from '../../core/ring/position.ts';
 import { DataDirectoryError } from '../../adapters/data-lock.ts';
 import { nodeDigest } from '../../adapters/node-digest.ts';
 import { decodeBundle } from '../../core/backup/bundle.ts';
-import { recordKey } from '../../node/storage/stored.ts';
+import { recordKey } from '../../node/storage/rows/stored.ts';
 import { compactDataDirectory, verifyDataDirectory } from '../../server/offline.ts';
 import type { PartitionSeen, StorageReport } from '../../server/offline.ts';
 import { manifestOf, readRecordsFile } from './backup-files.ts';

@@ -1,6 +1,6 @@
 /** The value of `coterie put` and `set`: its argument, a file, or stdin. */
 import { createReadStream } from 'node:fs';
-import { LIMITS } from '../../node/config/config.ts';
+import { LIMITS } from '../../node/runtime/config/config.ts';
 import { usage } from '../shared/exit.ts';
 import { bytesText } from '../../core/base/bytes-text.ts';
 import { note } from '../shared/terminal.ts';

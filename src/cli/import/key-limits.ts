@@ -2,8 +2,8 @@
 import { entryBytesMax } from '../../core/datatypes/limits.ts';
 import { COLLECTIONS } from '../../core/ring/features.ts';
 import type { Status } from '../../index.ts';
-import { DEFAULT_CONFIG } from '../../node/config/config.ts';
-import { MEMBERS_MAX } from '../../node/config/datatype-limits.ts';
+import { DEFAULT_CONFIG } from '../../node/runtime/config/config.ts';
+import { MEMBERS_MAX } from '../../node/runtime/config/datatype-limits.ts';
 import type { TypedValue } from './write-key.ts';
 
 /** The limits of one string or entry, and of a collection. */

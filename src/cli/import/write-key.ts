@@ -8,7 +8,7 @@ import { expiring, succeeded } from '../../client/calls/commands.ts';
 import type { CommandInput } from '../../client/calls/commands.ts';
 import { CoterieError } from '../../client/index.ts';
 import type { Client, KeyInput } from '../../client/index.ts';
-import { MEMBERS_MAX } from '../../node/config/datatype-limits.ts';
+import { MEMBERS_MAX } from '../../node/runtime/config/datatype-limits.ts';
 import { bytesIn, skipped } from './source-keys.ts';
 import type { Entry, Gone, Skipped, SourceValue } from './source-keys.ts';
 

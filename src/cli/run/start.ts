@@ -3,15 +3,15 @@ import type { Command } from 'commander';
 import { startNode } from '../../index.ts';
 import type { NodeOptions, RunningNode } from '../../index.ts';
 import type { ProcessHost, ProcessState } from '../../inspector/data/records.ts';
-import { parseSiteN } from '../../node/config/site-n.ts';
+import { parseSiteN } from '../../node/runtime/config/site-n.ts';
 import { parseFounders } from '../../core/ring/members.ts';
-import type { LOG_LEVELS } from '../../node/config/options.ts';
-import { configFrom } from '../../node/config/settings.ts';
-import type { Effective } from '../../node/config/settings.ts';
+import type { LOG_LEVELS } from '../../node/runtime/config/options.ts';
+import { configFrom } from '../../node/runtime/config/settings.ts';
+import type { Effective } from '../../node/runtime/config/settings.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
 import type { ClusterMessage } from './local-cluster.ts';
 import { tuneCollector } from './node-flags.ts';
-import { parsePrefixDefaults } from '../../node/coordinator/prefix-defaults.ts';
+import { parsePrefixDefaults } from '../../node/requests/coordinator/prefix-defaults.ts';
 import { asUsage, settingsOf, withSettings } from '../shared/settings.ts';
 
 export const addStartCommand = (program: Command): void => {

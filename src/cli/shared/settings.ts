@@ -6,8 +6,13 @@ import { textOfFile } from '../../adapters/text-file.ts';
 import { userPath } from '../../adapters/user-path.ts';
 import { parseJson } from '../../core/input/json.ts';
 import { parseList } from '../../core/input/words.ts';
-import { SETTINGS, effectiveSettings, flagOf, isLimitSetting } from '../../node/config/settings.ts';
-import type { Effective, Setting } from '../../node/config/settings.ts';
+import {
+  SETTINGS,
+  effectiveSettings,
+  flagOf,
+  isLimitSetting,
+} from '../../node/runtime/config/settings.ts';
+import type { Effective, Setting } from '../../node/runtime/config/settings.ts';
 import { usage } from './exit.ts';
 
 /** Adds `--config` and a flag for each setting; the help hides limits and intervals. */

@@ -68,15 +68,6 @@ export const sizeOf = (state: State, type: CollectionType): Size => {
   return size;
 };
 
-/** The names and values of the live fields. */
-export const pairsOf = ({ fields }: State): readonly (readonly [Uint8Array, Uint8Array])[] => {
-  const pairs: [Uint8Array, Uint8Array][] = [];
-  for (const [name, field] of fields.entries()) {
-    if (isLive(field)) pairs.push([bytesOfString(name), fieldValueOf(field)!]);
-  }
-  return pairs;
-};
-
 /** The latest of the expiries that nothing has replaced; Infinity if the key does not expire. */
 export const expiryOf = (state: State): number => latestExpiry(state) ?? Infinity;
 

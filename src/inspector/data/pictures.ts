@@ -6,8 +6,8 @@ import { summaryOfSibling } from '../../core/datatypes/summary.ts';
 import type { Sibling } from '../../core/record/record.ts';
 import { segmentBytesIn } from '../../core/record/segment-list.ts';
 import type { Node } from '../../node/node.ts';
-import { isMovingIn, nodesIn } from '../../node/ring/rings.ts';
-import type { Ring, SiteRing } from '../../node/ring/rings.ts';
+import { isMovingIn, nodesIn } from '../../node/runtime/ring/rings.ts';
+import type { Ring, SiteRing } from '../../node/runtime/ring/rings.ts';
 import type { KeyPicture, RingPicture } from './records.ts';
 
 const versions = new WeakMap<object, string>();

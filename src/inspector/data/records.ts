@@ -2,7 +2,7 @@
  * The data of the inspector, shared with the page: compact records of what happens on a node, and
  * the messages between a page, the node that serves it, and the other nodes.
  */
-import type { Status } from '../../node/telemetry/status.ts';
+import type { Status } from '../../node/runtime/telemetry/status.ts';
 import type { RequestSeen } from '../../ports/request-seen.ts';
 import type { DataRequest } from './data-messages.ts';
 

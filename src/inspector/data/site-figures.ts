@@ -1,5 +1,5 @@
 /** Adds up what each node reports of other sites, for `coterie status` and the page. */
-import type { SiteLinkReport, SiteStatus, Status } from '../../node/telemetry/status.ts';
+import type { SiteLinkReport, SiteStatus, Status } from '../../node/runtime/telemetry/status.ts';
 
 export type NodeLinks = Pick<Status, 'node' | 'siteLinks'>;
 

@@ -1,7 +1,7 @@
 /** Whether the cluster needs attention, judged from what its nodes report. */
 import { ageText } from '../../core/base/age-text.ts';
 import { bytesText } from '../../core/base/bytes-text.ts';
-import type { Status } from '../../node/telemetry/status.ts';
+import type { Status } from '../../node/runtime/telemetry/status.ts';
 import type { Gauges, Verdict } from './records.ts';
 import { isFarBehind, siteFigures } from './site-figures.ts';
 

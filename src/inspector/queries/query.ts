@@ -1,7 +1,7 @@
 /** What the queries of the Data view share. Each uses an ordinary client until its signal aborts. */
 import type { Client, KeyInput } from '../../client/api/client.ts';
 import { unescapeKey } from '../../core/base/key-text.ts';
-import type { Turns } from '../../node/turns/turns.ts';
+import type { Turns } from '../../node/runtime/turns/turns.ts';
 import { badArgument } from '../../wire/fields.ts';
 import type { DataQuery, KeyName } from '../data/data-messages.ts';
 

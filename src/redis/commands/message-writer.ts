@@ -1,7 +1,7 @@
 /** Writes the messages of one Redis connection, as fast as its client reads and the turn allows. */
 import { BYTES_PER_STEP } from '../../core/base/slices.ts';
 import type { Delivery, TopicKind } from '../../core/base/topics.ts';
-import type { Mailbox } from '../../node/pubsub/mailboxes.ts';
+import type { Mailbox } from '../../node/features/pubsub/mailboxes.ts';
 import type { ByteStream } from '../../ports/byte-stream.ts';
 import { encodedPush } from '../resp/reply-writer.ts';
 import type { Protocol } from '../resp/reply-writer.ts';

@@ -9,7 +9,7 @@ import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { listingOfNames } from '../../core/datatypes/listing.ts';
 import { CommandError, TOO_LARGE } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
-import { messageBytesMaxOf } from '../../node/config/config-checks.ts';
+import { messageBytesMaxOf } from '../../node/runtime/config/config-checks.ts';
 import type { OperationReply } from '../../wire/operation-messages.ts';
 import { failureOf } from '../requests/failures.ts';
 import { LETTERS } from './message-writer.ts';

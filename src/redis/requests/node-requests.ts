@@ -7,8 +7,8 @@ import { Deadline } from '../../core/base/deadline.ts';
 import type { Arrival, DeadlineClock } from '../../core/base/deadline.ts';
 import { CoterieError, marksOf } from '../../core/base/errors.ts';
 import { Line } from '../../core/collections/line.ts';
-import { deadlineRefusal } from '../../node/coordinator/refusals.ts';
-import type { Stages } from '../../node/turns/stages.ts';
+import { deadlineRefusal } from '../../node/requests/coordinator/refusals.ts';
+import type { Stages } from '../../node/runtime/turns/stages.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type {

@@ -4,8 +4,8 @@
  * the statuses add up to safe, all of that must be on the disks that owe it.
  */
 import type { NodeId } from '../../core/base/ids.ts';
-import { obstaclesAmong } from '../../node/admin/safety.ts';
-import type { Status } from '../../node/telemetry/status.ts';
+import { obstaclesAmong } from '../../node/clients/admin/safety.ts';
+import type { Status } from '../../node/runtime/telemetry/status.ts';
 import { demand } from '../runtime/invariants.ts';
 import type { SimEvent } from '../world/events.ts';
 import type { History } from '../world/history.ts';

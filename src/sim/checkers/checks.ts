@@ -2,7 +2,7 @@
 import type { NodeId } from '../../core/base/ids.ts';
 import { EMPTY_RECORD, UNLIMITED, merge, sameRecord } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
-import { hintRange } from '../../node/storage/stored.ts';
+import { hintRange } from '../../node/storage/rows/stored.ts';
 import type { History } from '../world/history.ts';
 import { demand } from '../runtime/invariants.ts';
 import { keyOfLabel } from '../world/key-labels.ts';

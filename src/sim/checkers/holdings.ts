@@ -5,8 +5,8 @@
 import { bytesOfKey, keyOfText } from '../../core/base/ids.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
-import { decodeStored, recordKey } from '../../node/storage/stored.ts';
-import { recordThroughLog } from '../../node/storage/write-log.ts';
+import { decodeStored, recordKey } from '../../node/storage/rows/stored.ts';
+import { recordThroughLog } from '../../node/storage/log/write-log.ts';
 import type { Digest } from '../../ports/digest.ts';
 import { namesIn, servingHosts } from './checks.ts';
 import type { History, WriteFate } from '../world/history.ts';

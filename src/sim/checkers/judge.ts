@@ -8,7 +8,7 @@ import type { PutId } from '../../core/base/ids.ts';
 import { encodeRecord } from '../../core/record/record-bytes.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import { listed, sameSeen, seenPuts } from '../../core/record/seen-puts.ts';
-import { CHECKSUM_BYTES, decodeStored } from '../../node/storage/stored.ts';
+import { CHECKSUM_BYTES, decodeStored } from '../../node/storage/rows/stored.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { HandledReply } from '../../wire/client-messages.ts';
 import { CaughtUpChecks } from './caught-up.ts';

@@ -3,7 +3,7 @@
  * judged from the later of its two starts until the network first fails it.
  */
 import type { NodeId } from '../../core/base/ids.ts';
-import { PEER_CLOSE } from '../../node/peers/peer-close.ts';
+import { PEER_CLOSE } from '../../node/cluster/peers/peer-close.ts';
 import { demand } from '../runtime/invariants.ts';
 import type { SimEvent } from '../world/events.ts';
 import type { Host, World } from '../world/world.ts';

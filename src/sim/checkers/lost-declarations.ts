@@ -5,7 +5,7 @@
  */
 import type { NodeId } from '../../core/base/ids.ts';
 import { strongPrefixesIn } from '../../core/strong/prefixes.ts';
-import { loadBook } from '../../node/storage/book-store.ts';
+import { loadBook } from '../../node/storage/meta/book-store.ts';
 import type { HandledReply, HandledRequest } from '../../wire/client-messages.ts';
 import type { History } from '../world/history.ts';
 import type { Host, World } from '../world/world.ts';

@@ -5,8 +5,8 @@
  */
 import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
-import type { RingView } from '../../node/ring/ring-view.ts';
-import type { Ring } from '../../node/ring/rings.ts';
+import type { RingView } from '../../node/runtime/ring/ring-view.ts';
+import type { Ring } from '../../node/runtime/ring/rings.ts';
 import { servingHosts } from './checks.ts';
 import type { Host, World } from '../world/world.ts';
 

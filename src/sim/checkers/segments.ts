@@ -2,9 +2,9 @@
 import { byteString } from '../../core/base/ids.ts';
 import { isSegmentedForm } from '../../core/record/record-bytes.ts';
 import { hasSegments, segmentIdsIn } from '../../core/record/segment-list.ts';
-import { hasItsSegments } from '../../node/storage/segment-store.ts';
-import { Row, isSegmentedRow, keyOfRecordKey } from '../../node/storage/stored.ts';
-import { decodePage } from '../../node/streaming/page.ts';
+import { hasItsSegments } from '../../node/storage/collections/segment-store.ts';
+import { Row, isSegmentedRow, keyOfRecordKey } from '../../node/storage/rows/stored.ts';
+import { decodePage } from '../../node/repair/streaming/page.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { StorageOp } from '../../ports/storage.ts';
 import type { PeerMessage } from '../../wire/peer-messages.ts';

@@ -7,9 +7,9 @@
  */
 import { showKey } from '../../core/base/ids.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
-import type { Ring } from '../../node/ring/rings.ts';
+import type { Ring } from '../../node/runtime/ring/rings.ts';
 import type { Node } from '../../node/node.ts';
-import { keyOfRecordKey, nameOfHint } from '../../node/storage/stored.ts';
+import { keyOfRecordKey, nameOfHint } from '../../node/storage/rows/stored.ts';
 import type { StorageOp } from '../../ports/storage.ts';
 import { namesIn } from './checks.ts';
 import type { History } from '../world/history.ts';

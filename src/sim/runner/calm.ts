@@ -4,8 +4,8 @@
  */
 import { keyOfText, showKey } from '../../core/base/ids.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
-import type { BehindReport, Status } from '../../node/telemetry/status.ts';
-import { decodeStored } from '../../node/storage/stored.ts';
+import type { BehindReport, Status } from '../../node/runtime/telemetry/status.ts';
+import { decodeStored } from '../../node/storage/rows/stored.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { StorageOp } from '../../ports/storage.ts';
 import {

@@ -2,7 +2,7 @@
  * Runs one seed: a cluster under a workload, first with faults, then in calm. Everything must
  * converge, and nothing acknowledged may be lost.
  */
-import type { ActorHost } from '../../node/coordinator/nursery.ts';
+import type { ActorHost } from '../../node/requests/coordinator/nursery.ts';
 import { keyOfText } from '../../core/base/ids.ts';
 import { withKnobs } from '../../core/base/knobs.ts';
 import { FEATURES, TRANSACTIONS } from '../../core/ring/features.ts';

@@ -4,8 +4,12 @@
  */
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
 import { COLLECTIONS } from '../../core/ring/features.ts';
-import type { Config } from '../../node/config/config.ts';
-import { MemoryBudget, SMALL_REPLY_BYTES, TOTAL_SCALE } from '../../node/memory/memory-budget.ts';
+import type { Config } from '../../node/runtime/config/config.ts';
+import {
+  MemoryBudget,
+  SMALL_REPLY_BYTES,
+  TOTAL_SCALE,
+} from '../../node/requests/memory/memory-budget.ts';
 import type { Random } from '../../ports/random.ts';
 import type { RedisPort } from '../../redis/redis-port.ts';
 import { WAITED_TOO_LONG } from '../../redis/requests/failures.ts';

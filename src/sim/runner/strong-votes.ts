@@ -1,6 +1,6 @@
 /** Checks that every partition regains all its acceptors once the faults end, while clients read. */
 import { bytesOfString, keyOfText } from '../../core/base/ids.ts';
-import type { StrongKeyReport } from '../../node/strong/strong-commands.ts';
+import type { StrongKeyReport } from '../../node/features/strong/strong-commands.ts';
 import { ownersOf, servingHosts } from '../checkers/checks.ts';
 import type { Host, World } from '../world/world.ts';
 import { STRONG_PREFIX } from './side-workload.ts';

@@ -4,7 +4,7 @@
  */
 import { byteString, hexOf, putId } from '../../core/base/ids.ts';
 import { publishedIn } from '../../core/strong/register.ts';
-import { decodeStored, keyOfRecordKey } from '../../node/storage/stored.ts';
+import { decodeStored, keyOfRecordKey } from '../../node/storage/rows/stored.ts';
 import type { Random } from '../../ports/random.ts';
 import type { StorageOp } from '../../ports/storage.ts';
 import type { HandledReply } from '../../wire/client-messages.ts';

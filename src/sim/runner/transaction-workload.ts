@@ -8,7 +8,7 @@ import { OPERATION_STEPS_MAX, isAborted } from '../../core/datatypes/operation.t
 import { isError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { COLLECTIONS, TRANSACTIONS } from '../../core/ring/features.ts';
-import { resultBytesMaxOf } from '../../node/config/datatype-limits.ts';
+import { resultBytesMaxOf } from '../../node/runtime/config/datatype-limits.ts';
 import type { Random } from '../../ports/random.ts';
 import { servingHosts } from '../checkers/checks.ts';
 import { demand } from '../runtime/invariants.ts';

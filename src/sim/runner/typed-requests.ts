@@ -7,8 +7,8 @@ import { OPERATION_STEPS_MAX, isReadOnly } from '../../core/datatypes/operation.
 import type { Command } from '../../core/datatypes/operation.ts';
 import { isError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
-import { DEFAULT_CONFIG } from '../../node/config/config.ts';
-import { resultBytesMaxOf } from '../../node/config/datatype-limits.ts';
+import { DEFAULT_CONFIG } from '../../node/runtime/config/config.ts';
+import { resultBytesMaxOf } from '../../node/runtime/config/datatype-limits.ts';
 import type { Random } from '../../ports/random.ts';
 import type { HandledReply, HandledRequest } from '../../wire/client-messages.ts';
 import { checkResults } from '../checkers/command-results.ts';

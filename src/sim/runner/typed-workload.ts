@@ -5,8 +5,8 @@
 import { contentOf } from '../../core/datatypes/content.ts';
 import { stateOf } from '../../core/datatypes/record-state.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
-import type { Config } from '../../node/config/config.ts';
-import { isRecordKey, keyOfRecordKey } from '../../node/storage/stored.ts';
+import type { Config } from '../../node/runtime/config/config.ts';
+import { isRecordKey, keyOfRecordKey } from '../../node/storage/rows/stored.ts';
 import type { Random } from '../../ports/random.ts';
 import type { HandledReply } from '../../wire/client-messages.ts';
 import { checkConvergence, livingOwners, rootsAreEqual, servingHosts } from '../checkers/checks.ts';

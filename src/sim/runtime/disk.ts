@@ -11,7 +11,7 @@
  */
 import { sameBytes } from '../../core/base/bytes.ts';
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
-import type { StorageReader } from '../../node/storage/write-log.ts';
+import type { StorageReader } from '../../node/storage/log/write-log.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import { checkStorageKey } from '../../ports/storage.ts';

@@ -5,7 +5,7 @@
  */
 import type { MembershipChange } from '../../core/ring/members.ts';
 import { DEFAULT_SITE } from '../../core/ring/sites.ts';
-import type { GoneResult } from '../../node/membership/gone-command.ts';
+import type { GoneResult } from '../../node/cluster/membership/gone-command.ts';
 import type { Fault } from './faults.ts';
 import type { Strike } from './swarm.ts';
 import type { Host, World } from './world.ts';

@@ -3,9 +3,9 @@
  * the operations of the clients. The world skips what does not apply, so any part can be left out
  * without changing the rest: that is how a story is shrunk.
  */
-import { DEFAULT_CONFIG, LIMITS } from '../../node/config/config.ts';
-import type { Config } from '../../node/config/config.ts';
-import { valueIn, valuesOf } from '../../node/config/limits.ts';
+import { DEFAULT_CONFIG, LIMITS } from '../../node/runtime/config/config.ts';
+import type { Config } from '../../node/runtime/config/config.ts';
+import { valueIn, valuesOf } from '../../node/runtime/config/limits.ts';
 import type { PutCommand } from '../../wire/peer-messages.ts';
 import type { FaultName } from './fault-names.ts';
 import { DRIFT_MAX, FAULT_NAMES } from './faults.ts';

@@ -2,7 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { counter } from '../../../src/client/datatypes/causal-types.ts';
 import { json } from '../../../src/client/datatypes/codecs.ts';
-import { parsePrefixDefaults } from '../../../src/node/coordinator/prefix-defaults.ts';
+import { parsePrefixDefaults } from '../../../src/node/requests/coordinator/prefix-defaults.ts';
 import { suite } from '../../suite.ts';
 import { simulated } from '../simulated.ts';
 

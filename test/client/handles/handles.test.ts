@@ -2,7 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { bytes, json } from '../../../src/client/datatypes/codecs.ts';
 import { KeyvCoterie } from '../../../src/client/keyv.ts';
-import { parsePrefixDefaults } from '../../../src/node/coordinator/prefix-defaults.ts';
+import { parsePrefixDefaults } from '../../../src/node/requests/coordinator/prefix-defaults.ts';
 import { suite } from '../../suite.ts';
 import { simulated } from '../simulated.ts';
 

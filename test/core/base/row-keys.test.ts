@@ -27,7 +27,7 @@ import {
   keyOfRecordKey,
   nameOfHint,
   recordKey,
-} from '../../../src/node/storage/stored.ts';
+} from '../../../src/node/storage/rows/stored.ts';
 import { key as keyForm } from '../../../src/wire/binary.ts';
 import { itemOfKey, keyOfItem } from '../../../src/wire/fields.ts';
 import { suite } from '../../suite.ts';

@@ -4,8 +4,8 @@ import { contentOf, expiryOf } from '../../../src/core/datatypes/content.ts';
 import { applyOperations } from '../../../src/core/datatypes/operation.ts';
 import { mergeStates } from '../../../src/core/datatypes/state-merge.ts';
 import { EMPTY_STATE } from '../../../src/core/datatypes/state.ts';
-import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
-import { limitsOf } from '../../../src/node/config/datatype-limits.ts';
+import { DEFAULT_CONFIG } from '../../../src/node/runtime/config/config.ts';
+import { limitsOf } from '../../../src/node/runtime/config/datatype-limits.ts';
 import { KEY, requestOf } from '../../sim/typed-cluster.ts';
 import { suite } from '../../suite.ts';
 

@@ -1,6 +1,6 @@
 import * as assert from 'node:assert/strict';
 import { Pace, nextRoom } from '../../../src/core/load/throttle.ts';
-import { Throttle } from '../../../src/node/coordinator/throttle.ts';
+import { Throttle } from '../../../src/node/requests/coordinator/throttle.ts';
 import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
 import { suite } from '../../suite.ts';
 

@@ -6,7 +6,7 @@ import type { NodeId } from '../../../src/core/base/ids.ts';
 import { creationEvent } from '../../../src/core/ring/members.ts';
 import type { MembershipEvent } from '../../../src/core/ring/members.ts';
 import { neighboursOf } from '../../../src/core/ring/neighbours.ts';
-import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../../src/node/runtime/config/config.ts';
 import type { Random } from '../../../src/ports/random.ts';
 import { randomStream } from '../../../src/sim/runtime/random.ts';
 import { encodePeerFrame } from '../../../src/wire/peer-codec.ts';

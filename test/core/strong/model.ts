@@ -1,6 +1,6 @@
 /**
  * A model of RULES S2–S7. Every decision is made by the functions of `src/core/strong`; the order in
- * which `src/node/strong` calls them is restated in the files beside this one, and has to follow it.
+ * which `src/node/features/strong` calls them is restated in the files beside this one, and has to follow it.
  */
 import { compareStamps, majorityOf } from '../../../src/core/strong/ballots.ts';
 import type { Model, Step } from './explorer.ts';

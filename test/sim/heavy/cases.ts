@@ -7,7 +7,7 @@
 import { hash } from 'node:crypto';
 import { putId } from '../../../src/core/base/ids.ts';
 import { rowKey } from '../../../src/core/base/row-keys.ts';
-import { messageBytesMaxOf } from '../../../src/node/config/config-checks.ts';
+import { messageBytesMaxOf } from '../../../src/node/runtime/config/config-checks.ts';
 import { TRANSACTION_COMMANDS_MAX } from '../../../src/redis/commands/transaction.ts';
 import { EPOCH_MS } from '../../../src/sim/runtime/clock.ts';
 import {

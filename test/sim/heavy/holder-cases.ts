@@ -1,6 +1,9 @@
 /** The heaviest uses of what a signed token allows. Each has the form of a case of `cases.ts`. */
 import { rowKey } from '../../../src/core/base/row-keys.ts';
-import { SIGNED_COMMANDS, SIGNED_FIELDS } from '../../../src/node/client-api/signed-requests.ts';
+import {
+  SIGNED_COMMANDS,
+  SIGNED_FIELDS,
+} from '../../../src/node/clients/client-api/signed-requests.ts';
 import { CASES, put } from './cases.ts';
 import { CONFIG } from './sizes.ts';
 

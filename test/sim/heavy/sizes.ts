@@ -3,7 +3,7 @@
  * at their real sizes, which takes most of an hour. The cases themselves keep to the limits that
  * are not settings.
  */
-import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
+import { DEFAULT_CONFIG } from '../../../src/node/runtime/config/config.ts';
 
 const SCALE = Number(process.env.HEAVY_SCALE ?? 32);
 

@@ -1,0 +1,61 @@
+/** Judges from the statuses of all nodes what has to pass before one of them may be stopped. */
+import { counted } from '../../../core/base/counted.ts';
+import type { BehindReport, Status } from '../../runtime/telemetry/status.ts';
+
+/** The obstacles in words. The list is empty if it is safe now. */
+export const obstaclesAmong = (statuses: readonly Status[]): readonly string[] => {
+  const obstacles = [...statuses.flatMap(obstaclesAt), ...nodesBehind(statuses)];
+  if (obstacles.length > 0) return [...new Set(obstacles)];
+  // A node that has missed a change finds nothing wrong with itself.
+  const views = statuses.map((status) =>
+    nodesIn(status)
+      .map(({ id }) => id)
+      .toSorted()
+      .join(),
+  );
+  if (new Set(views).size !== 1) return ['the nodes do not agree on the members yet'];
+  const digests = new Set(statuses.flatMap(({ votes }) => votes?.digest ?? []));
+  return digests.size > 1 ? ['the nodes do not agree on the acceptors of strong keys yet'] : [];
+};
+
+const obstaclesAt = (status: Status): readonly string[] => {
+  const { node, nodes, incomplete, transfers, votes, tlsRefusals = [] } = status;
+  const { state = 'no member', hints = 0 } = nodes.find(({ id }) => id === node) ?? {};
+  const { missing = 0, moving = 0 } = votes ?? {};
+  const down = nodesIn(status).filter(({ health }) => health === 'down');
+  const refused = (id: string): string | false => {
+    const refusal = tlsRefusals.find((each) => each.node === id);
+    return refusal !== undefined && `TLS refuses connections to ${id} (${refusal.reason})`;
+  };
+  return [
+    state !== 'serving' && `${node} is ${state}`,
+    refused(node),
+    ...down.map(({ id }) => refused(id) || `${id} is down for some nodes`),
+    incomplete > 0 && `${node} is rebuilding ${counted(incomplete, 'partition')}`,
+    missing > 0 && `${node} has no vote on the strong keys of ${counted(missing, 'partition')}`,
+    transfers.moving + transfers.departing + moving > 0 && 'partitions are moving',
+    hints > 0 && `${node} has ${counted(hints, 'hint')} to deliver`,
+  ].filter((obstacle) => obstacle !== false);
+};
+
+/** A node whose disk is full cannot catch up, so it is not waited for (RULES C11). */
+const nodesBehind = (statuses: readonly Status[]): readonly string[] => {
+  const full = new Set(statuses.flatMap(({ node, diskFull }) => (diskFull === true ? [node] : [])));
+  const reports = statuses.flatMap(({ behind = [] }) => behind);
+  const nodes = new Set(reports.map(({ node }) => node).filter((node) => !full.has(node)));
+  return [...nodes].map((node) => {
+    const about = reports.filter((each) => each.node === node);
+    return `${node} has yet to catch up${sourcesText(about)}`;
+  });
+};
+
+const SOURCES_NAMED = 3;
+
+const sourcesText = (reports: readonly BehindReport[]): string => {
+  if (reports.some(({ hasMissedWrites }) => hasMissedWrites)) return ' on writes that it missed';
+  const sources = [...new Set(reports.flatMap((each) => each.sources))].toSorted();
+  return ` with ${sources.length > SOURCES_NAMED ? `${sources.length} nodes` : sources.join(', ')}`;
+};
+
+const nodesIn = ({ nodes }: Status): Status['nodes'] =>
+  nodes.filter(({ state }) => state !== 'removed');

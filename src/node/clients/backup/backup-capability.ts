@@ -1,0 +1,16 @@
+/** Hands out records for `coterie backup`, and merges those of `coterie restore`. */
+import type { Capability } from '../../runtime/capability/capability.ts';
+import { backupCommands } from './backup-commands.ts';
+import type { BackupParts } from './backup-commands.ts';
+import { restoreCommands } from './restore-commands.ts';
+import type { RestoreParts } from './restore-commands.ts';
+import { pageCommands } from './restore-pages.ts';
+import type { PageParts } from './restore-pages.ts';
+
+export const backup = (dependencies: BackupParts & RestoreParts & PageParts): Capability => ({
+  commands: {
+    ...backupCommands(dependencies),
+    ...restoreCommands(dependencies),
+    ...pageCommands(dependencies),
+  },
+});

@@ -1,0 +1,225 @@
+/** How records leave a node for `coterie backup` (RULES C12). The command keeps all the state. */
+import type { BackupPage, BackupTree, Standing } from '../../../core/backup/backup.ts';
+import { CoterieError } from '../../../core/base/errors.ts';
+import { byteString, partitionId } from '../../../core/base/ids.ts';
+import type { NodeId, PartitionId } from '../../../core/base/ids.ts';
+import { NOTHING_CARRIED } from '../../../core/load/admission.ts';
+import { ALL_LEAVES, areRuns } from '../../../core/merkle/leaf-runs.ts';
+import type { LeafRun } from '../../../core/merkle/leaf-runs.ts';
+import { NO_HASH } from '../../../core/merkle/merkle.ts';
+import { encodeRecord, fullSizeOf } from '../../../core/record/record-bytes.ts';
+import { unsupported } from '../../../core/ring/features.ts';
+import { SEGMENT_ID_BYTES } from '../../../core/record/segment-list.ts';
+import type { SegmentId } from '../../../core/record/segment-list.ts';
+import type { Admission } from '../../requests/background/admission-desk.ts';
+import type { Clock } from '../../../ports/clock.ts';
+import type { Digest } from '../../../ports/digest.ts';
+import { badArgument, itemOfKey, keyOfItem, uintOf } from '../../../wire/fields.ts';
+import type { KeyItem } from '../../../wire/fields.ts';
+import { uintArgument } from '../../runtime/capability/admin-commands.ts';
+import type { AdminArguments, AdminCommands } from '../../runtime/capability/admin-commands.ts';
+import type { NodeEvents } from '../../runtime/capability/capability.ts';
+import type { Config } from '../../runtime/config/config.ts';
+import type { ClusterFeatures } from '../../cluster/membership/cluster-features.ts';
+import type { ClusterMap } from '../../cluster/membership/cluster-map.ts';
+import type { Completeness } from '../../requests/replica/completeness.ts';
+import type { Replica } from '../../requests/replica/replica.ts';
+import type { RingView } from '../../runtime/ring/ring-view.ts';
+import type { RecordStore } from '../../storage/store/record-store.ts';
+import { KEY_AT, keyOfRingKey } from '../../storage/rows/stored.ts';
+import { BackupPace } from './backup-pace.ts';
+import { entryPageOf } from './entry-pages.ts';
+import type { PageRange } from './entry-pages.ts';
+import { featuresOfReader, featuresUsedBy } from './row-features.ts';
+
+export type BackupParts = {
+  readonly self: NodeId;
+  readonly map: Pick<ClusterMap, 'cluster'>;
+  readonly features: Pick<ClusterFeatures, 'enabled'>;
+  readonly ring: RingView;
+  readonly store: RecordStore;
+  readonly replica: Replica;
+  readonly completeness: Completeness;
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly digest: Digest;
+  readonly admission: Admission;
+  readonly events: Pick<NodeEvents, 'leavesSuspected'>;
+};
+
+/** What a page of `backup.read` or of segments holds at most; a larger record travels alone. */
+const PAGE_ROWS = 500;
+const PAGE_BYTES = 1024 * 1024;
+/** Rows that are read beyond the end of a page are read in vain. */
+const READ_ROWS_MAX = 32;
+
+export const backupCommands = (parts: BackupParts): AdminCommands => {
+  const { self, ring, store, completeness, config, admission, clock } = parts;
+  const pace = new BackupPace(parts);
+  // An older command asks the owners in turn, and each of them rests while it waits for the others.
+  let answeredAtMs = 0;
+  return {
+    /** What this node holds, and of what it may lack nothing. */
+    'backup.plan': (_, answer) => {
+      const { n, partitions, table } = ring.inForce;
+      if (table.length === 0) throw new CoterieError('NOT_READY', `${self} knows no ring yet`);
+      const owned = ring.owned();
+      answer({
+        node: self,
+        cluster: parts.map.cluster,
+        n,
+        w: config.defaultW,
+        partitions,
+        owned,
+        held: [...store.partitionsHeld()].sort((a, b) => a - b),
+        complete: owned.filter((partition) => completeness.isComplete(partition)),
+        hasPages: true,
+      });
+    },
+    /** The leaves as they are now, once all that they count is durable, and so will be in pages. */
+    'backup.tree': (args, answer) => {
+      const partition = partitionArgument(parts, args);
+      const tree = store.forest.tree(partition);
+      const told: BackupTree = {
+        node: self,
+        standing: standingOf(parts, partition),
+        ...(tree.root !== NO_HASH && { leaves: tree.encodeLeaves() }),
+      };
+      store.whenAllDurable(() => answer(told));
+    },
+    /** The next finished entries in the leaves `runs`, by default in all. */
+    'backup.page': (args, answer) => {
+      const range = rangeArgument(parts, args);
+      const bytesMax = uintArgument(args, 'bytesMax', undefined, 1) ?? Infinity;
+      const begunAtMs = clock.monotonicMs();
+      const { used, weight, ...page } = entryPageOf(
+        parts,
+        range,
+        Math.min(bytesMax, pace.pageBytes),
+      );
+      const features = featuresOfReader(parts.features.enabled, used);
+      checkReader(args, features);
+      // After the page, which may have shown that rows are damaged or lost.
+      const standing = standingOf(parts, range.partition);
+      const restMs = pace.restAfter(weight, begunAtMs);
+      answer({ node: self, standing, features, restMs, ...page } satisfies BackupPage);
+    },
+    /**
+     * Records of a partition behind `after`, ascending by ring key; `next`: where to go on, if anywhere.
+     * With each page how the node stands to the partition: it may give it away between two of them.
+     * Only commands of releases without `backup.page` ask this.
+     */
+    'backup.read': (args, answer) => {
+      const partition = partitionArgument(parts, args);
+      const after = bytesArgument(args, 'after');
+      const begunAtMs = clock.monotonicMs();
+      const page = pageOf(parts, partition, after);
+      // After the page: a damaged row in it is left out, and the partition complete no more.
+      const standing = standingOf(parts, partition);
+      const used = page.rows.flatMap(([key, record]) => featuresUsedBy(keyOfItem(key), record));
+      const features = featuresOfReader(parts.features.enabled, used);
+      checkReader(args, features);
+      const bytes = page.rows.reduce((sum, [, record]) => sum + record.length, 0);
+      const carried = { ...NOTHING_CARRIED, bytes, heldMs: clock.monotonicMs() - begunAtMs };
+      const reply: typeof answer = (result) => {
+        answeredAtMs = clock.monotonicMs();
+        answer(result);
+      };
+      const rested = admission.paced('backup', () => carried, reply, answeredAtMs);
+      rested({ node: self, standing, features, ...page });
+    },
+    /** The next page of those segments of a large collection that this node still has. */
+    'backup.segments': (args, answer) => {
+      const key = keyOfItem(args['key'], 'the argument key');
+      answer({ node: self, segments: store.segments.read(key, idsOf(args), PAGE_BYTES) });
+    },
+  };
+};
+
+const standingOf = (
+  { ring, completeness, replica }: BackupParts,
+  partition: PartitionId,
+): Standing => ({
+  register: ring.versionOf(partition),
+  owners: ring.ownersIn(partition).length,
+  isComplete:
+    ring.isOwner(partition) &&
+    completeness.isComplete(partition) &&
+    ![...replica.damaged.values()].includes(partition),
+});
+
+/** An older command names no features, and would write such rows under wrong keys. */
+const checkReader = ({ features }: AdminArguments, needed: readonly string[]): void => {
+  const [lacking] = unsupported(needed, Array.isArray(features) ? features : []);
+  if (lacking === undefined) return;
+  const message = `these records use the feature ${lacking}: back them up with a newer release`;
+  throw new CoterieError('UNSUPPORTED_VERSION', message);
+};
+
+type PageRow = readonly [key: KeyItem, record: Uint8Array];
+
+const pageOf = (
+  { admission, store, replica }: BackupParts,
+  partition: PartitionId,
+  after: Uint8Array | undefined,
+) => {
+  const rows: PageRow[] = [];
+  let bytes = 0;
+  let from = after;
+  const stepBytes = Math.min(PAGE_BYTES, admission.stepBytes);
+  // A few at first: values may be large.
+  for (let many = 8; rows.length < PAGE_ROWS; many = Math.min(2 * many, READ_ROWS_MAX)) {
+    const { entries, next } = store.recordsFrom(partition, from, many);
+    for (const { ringKey, record: held } of entries) {
+      const key = keyOfRingKey(ringKey);
+      // The replica gives a damaged row up, to be fetched anew: it is never handed out.
+      const record =
+        held === 'corrupt' || replica.damaged.has(key) ? replica.readDamaged(key) : held;
+      from = ringKey;
+      if (record === undefined) continue;
+      const encoded = encodeRecord(record, 'with-values');
+      bytes += fullSizeOf(encoded);
+      rows.push([itemOfKey(key), encoded]);
+      if (bytes >= stepBytes) return { rows, next: ringKey };
+    }
+    if (next === undefined) return { rows };
+    from = next;
+  }
+  return { rows, next: from };
+};
+
+const partitionArgument = ({ ring }: BackupParts, args: AdminArguments): PartitionId => {
+  const partition = uintArgument(args, 'partition', ring.inForce.partitions);
+  if (partition !== undefined) return partitionId(partition);
+  throw badArgument('the argument partition', 'a partition', null);
+};
+
+const bytesArgument = (args: AdminArguments, name: string): Uint8Array | undefined => {
+  const item = args[name] ?? undefined;
+  if (item === undefined || item instanceof Uint8Array) return item;
+  throw badArgument(`the argument ${name}`, 'a byte string', item);
+};
+
+const rangeArgument = (parts: BackupParts, args: AdminArguments): PageRange => {
+  const partition = partitionArgument(parts, args);
+  const runs = args['runs'] ?? ALL_LEAVES;
+  if (!Array.isArray(runs) || !runs.every(isRun) || !areRuns(runs)) {
+    throw badArgument('the argument runs', 'ascending runs of leaves', runs);
+  }
+  const cursor = bytesArgument(args, 'after');
+  if (cursor !== undefined && cursor.length <= KEY_AT) {
+    throw badArgument('the argument after', 'the `next` of a page', cursor);
+  }
+  return { partition, runs, cursor };
+};
+
+const isRun = (item: Partial<LeafRun> | null): item is LeafRun =>
+  [item?.first, item?.count].every((each) => typeof each === 'number' && uintOf(each) === each);
+
+const isSegmentId = (id: unknown): id is Uint8Array =>
+  id instanceof Uint8Array && id.length === SEGMENT_ID_BYTES;
+
+const idsOf = ({ ids }: AdminArguments): readonly SegmentId[] => {
+  if (Array.isArray(ids) && ids.every(isSegmentId)) return ids.map((id) => byteString(id));
+  throw badArgument('the argument ids', `byte strings of ${SEGMENT_ID_BYTES} bytes`, ids);
+};

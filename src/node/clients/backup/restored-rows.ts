@@ -1,0 +1,75 @@
+/** What a node checks of a backup's plain rows before it merges them, and what it tells afterwards. */
+import { CoterieError } from '../../../core/base/errors.ts';
+import { showKey } from '../../../core/base/ids.ts';
+import type { Key, NodeId } from '../../../core/base/ids.ts';
+import { isDead } from '../../../core/record/reap.ts';
+import { decodeForm, decodeRecord } from '../../../core/record/record-bytes.ts';
+import { unsupported } from '../../../core/ring/features.ts';
+import { versionIn } from '../../../core/strong/register.ts';
+import type { Digest } from '../../../ports/digest.ts';
+import type { KeyedRecord } from '../../../wire/peer-messages.ts';
+import type { Config } from '../../runtime/config/config.ts';
+import { stateRefusal } from '../../requests/coordinator/refusals.ts';
+import type { ClusterFeatures } from '../../cluster/membership/cluster-features.ts';
+import type { PeerClocks } from '../../cluster/peers/peer-clocks.ts';
+import { isHeader } from '../../requests/replica/incoming-records.ts';
+import type { StrongKeys } from '../../runtime/ring/strong-keys.ts';
+import type { RecordStore } from '../../storage/store/record-store.ts';
+import { hashOfForm } from '../../storage/rows/stored.ts';
+import type { NodeState } from '../../runtime/telemetry/status.ts';
+import { featuresUsedBy } from './row-features.ts';
+
+export type RowParts = {
+  readonly self: NodeId;
+  readonly config: Config;
+  readonly digest: Digest;
+  readonly clocks: Pick<PeerClocks, 'passedMs'>;
+  readonly features: Pick<ClusterFeatures, 'enabled'>;
+  readonly store: RecordStore;
+  readonly state: () => NodeState;
+  readonly strongKeys: StrongKeys;
+};
+
+/** Throws RangeError unless the record fits a frame between nodes, with what surrounds it there. */
+export const checkSize = ({ links }: Config, key: Key, record: Uint8Array): void => {
+  const bytesMax = links.peerFrameBytesMax - 64 * 1024 - key.length;
+  if (record.length > bytesMax) throw new RangeError(`it has over ${bytesMax} bytes`);
+};
+
+/** Why this node cannot merge these rows as plain records, if so. Throws RangeError on nonsense. */
+export const refusalOf = (
+  { self, features, state, strongKeys }: RowParts,
+  rows: readonly KeyedRecord[],
+): CoterieError | undefined => {
+  // One that has left answers operators, but nobody would take the rows from it.
+  const absence = stateRefusal(state());
+  if (absence !== undefined) return new CoterieError(absence.code, absence.message);
+  for (const { key, record } of rows) {
+    const objection = strongKeys.objectionTo(key);
+    if (objection !== undefined) return new CoterieError('NOT_READY', objection);
+    const decoded = decodeRecord(record);
+    if (isHeader(decoded))
+      return new CoterieError('BAD_ARGUMENT', `${showKey(key)} lacks its values`);
+    if (versionIn(decoded) > 0 && !isDead(decoded, 0)) {
+      const message = `${showKey(key)} was strong: run \`coterie strong add\` for its prefix first`;
+      return new CoterieError('BAD_ARGUMENT', message);
+    }
+    const [lacking] = unsupported(featuresUsedBy(key, record), features.enabled);
+    if (lacking !== undefined) {
+      const message = `${self} has not enabled the cluster feature ${lacking}`;
+      return new CoterieError('NOT_READY', message);
+    }
+  }
+  return undefined;
+};
+
+/** How many rows with a value have met writes that the backup lacks. Call it after the merge. */
+export const newerAmong = (
+  { clocks, digest, store }: RowParts,
+  rows: readonly KeyedRecord[],
+): number =>
+  rows.filter(({ key, record: bytes }) => {
+    const { record, form } = decodeForm(bytes);
+    const isSame = store.hashOf(store.open(key, 'lent')) === hashOfForm(digest, key, form);
+    return !isSame && !isDead(record, clocks.passedMs());
+  }).length;

@@ -1,0 +1,92 @@
+/** Takes the requests of clients, over a socket or in this process, to the capabilities that serve them. */
+import { isReadOnly } from '../../../core/datatypes/operation.ts';
+import type { HandledRequest } from '../../../wire/client-messages.ts';
+import { payloadBytesOf } from '../../../wire/message-records.ts';
+import { failedReply } from '../../../wire/reply-codec.ts';
+import type { Watch } from '../../../ports/watch.ts';
+import type { CapabilitySet } from '../../runtime/capability/capability-set.ts';
+import type { NodeBasics } from '../../runtime/capability/capability.ts';
+import type { ServedRequest } from '../../runtime/capability/client-requests.ts';
+import {
+  ALWAYS_ANSWERED,
+  crashed,
+  deadlineRefusal,
+  siteRefusal,
+  stateRefusal,
+} from '../../requests/coordinator/refusals.ts';
+import type { ClusterFeatures } from '../../cluster/membership/cluster-features.ts';
+import { featureAwaitedByKeys } from '../../cluster/membership/message-features.ts';
+import type { RingView } from '../../runtime/ring/ring-view.ts';
+import type { PrefetchGate } from '../../storage/store/prefetch-gate.ts';
+
+type Dependencies = Pick<NodeBasics, 'state' | 'stages'> & {
+  readonly gate: Pick<PrefetchGate, 'holds' | 'hold'>;
+  readonly ring: RingView;
+  readonly features: Pick<ClusterFeatures, 'enabled' | 'areAllEnabled' | 'whenEnabled'>;
+  readonly watch?: Pick<Watch, 'traced'> | undefined;
+};
+
+type Handle = ServedRequest['handle'];
+
+/** The time that `request` has, or `otherwiseMs` if it names none. */
+export const timeoutMsOf = (request: HandledRequest, otherwiseMs: number): number => {
+  const first = 'requests' in request ? request.requests[0]! : request;
+  return 'timeoutMs' in first ? first.timeoutMs : otherwiseMs;
+};
+
+/** The needs and the handler of any request. */
+export const anyRequest = (
+  { state, stages, gate, ring, features, watch }: Dependencies,
+  capabilities: Pick<CapabilitySet, 'served' | 'intercept'>,
+): ServedRequest => {
+  /** A request that has waited starts over, unless it is too late for that (RULES A17). */
+  const resume: Handle = (request, answer, deadline) => {
+    const refusal = deadlineRefusal(request, deadline);
+    if (refusal === undefined) handle(request, answer, deadline);
+    else answer(refusal);
+  };
+  const lacks = (feature: string | undefined): feature is string =>
+    feature !== undefined && !features.enabled.includes(feature);
+  /** The request goes on once `feature` is enabled, or is refused (RULES B6). */
+  const waitFor = (feature: string, ...[request, answer, deadline]: Parameters<Handle>): void =>
+    features.whenEnabled(feature, deadline.leftMs, (error) =>
+      error === undefined ? resume(request, answer, deadline) : answer(failedReply(error)),
+    );
+  const serve: Handle = (request, answer, deadline) => {
+    const served = capabilities.served(request.type);
+    const feature = features.areAllEnabled ? undefined : served.feature?.(request);
+    if (lacks(feature)) return waitFor(feature, request, answer, deadline);
+    if (!capabilities.intercept(request, answer, deadline))
+      served.handle(request, answer, deadline);
+  };
+  const handle: Handle = (request, answer, deadline) => {
+    // Operations that write keep their order among themselves, in the queue of their key (A24).
+    if (request.type !== 'operate' || isReadOnly(request)) stages.flushOperations();
+    // Not by a stopped node: a program that follows its status would never end.
+    const isAlways = state() !== 'stopped' && ALWAYS_ANSWERED.has(request.type);
+    const refusal = isAlways ? undefined : (stateRefusal(state()) ?? siteRefusal(ring));
+    if (refusal !== undefined) return answer(refusal);
+    const feature = featureAwaitedByKeys(request, features.enabled);
+    if (lacks(feature)) return waitFor(feature, request, answer, deadline);
+    const traceparent = 'traceparent' in request ? request.traceparent : undefined;
+    if (traceparent === undefined || watch === undefined) serve(request, answer, deadline);
+    else watch.traced(traceparent, () => serve(request, answer, deadline));
+  };
+  const afterPrefetch: Handle = (request, answer, deadline) => {
+    const key = 'key' in request ? request.key : undefined;
+    if (key === undefined || !gate.holds(key)) return handle(request, answer, deadline);
+    const run = (): void => {
+      try {
+        resume(request, answer, deadline);
+      } catch (error) {
+        answer(crashed('unknown'));
+        throw error;
+      }
+    };
+    gate.hold(key, { bytes: payloadBytesOf(request), run });
+  };
+  return {
+    needs: (request) => capabilities.served(request.type).needs(request),
+    handle: afterPrefetch,
+  };
+};

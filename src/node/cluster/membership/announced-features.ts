@@ -1,0 +1,61 @@
+/**
+ * The features that each node announced in its last greeting. They are stored, because a removed
+ * node that may return must have announced a feature too (RULES B6), and cannot say it again.
+ */
+import type { FeatureSupport } from '../../../core/ring/features.ts';
+import type { NodeId } from '../../../core/base/ids.ts';
+import type { Storage } from '../../../ports/storage.ts';
+import { decodeCbor, encodeCbor } from '../../../wire/cbor.ts';
+import type { Hello } from '../../../wire/peer-messages.ts';
+import { META } from '../../storage/meta/meta-rows.ts';
+
+/** Above this many nodes, the one that greeted longest ago is forgotten. */
+const NODES_MAX = 4096;
+
+const NO_FEATURES: FeatureSupport = { features: [], holdsFeatures: false };
+
+export class AnnouncedFeatures {
+  readonly #storage: Storage;
+  readonly #failed: (reason: string) => void;
+  readonly #byNode: Map<NodeId, FeatureSupport>;
+  /** Not stored: it matters only while the node waits to be let in. */
+  readonly #sites = new Map<NodeId, string | undefined>();
+
+  constructor(storage: Storage, failed: (reason: string) => void) {
+    this.#storage = storage;
+    this.#failed = failed;
+    this.#byNode = decodeAnnounced(storage.get('meta', META.features));
+  }
+
+  /** Undefined if `node` is not known to have greeted this node. */
+  of(node: NodeId): FeatureSupport | undefined {
+    return this.#byNode.get(node);
+  }
+
+  /** The site that `node` was started for, if it has named one. */
+  siteOf(node: NodeId): string | undefined {
+    return this.#sites.get(node);
+  }
+
+  record({ node, features = [], holdsFeatures = false, site }: Hello): void {
+    this.#sites.set(node, site);
+    const before = this.#byNode.get(node) ?? NO_FEATURES;
+    this.#byNode.delete(node);
+    this.#byNode.set(node, { features, holdsFeatures });
+    const [oldest] = this.#byNode.keys();
+    if (oldest !== undefined && this.#byNode.size > NODES_MAX) {
+      this.#byNode.delete(oldest);
+      this.#sites.delete(oldest);
+    }
+    if (before.features.join() === features.join() && before.holdsFeatures === holdsFeatures)
+      return;
+    const value = encodeCbor([...this.#byNode]);
+    this.#storage.commit([{ type: 'put', table: 'meta', key: META.features, value }], (result) => {
+      if (result.type === 'failed') this.#failed(`commit failed: ${result.reason}`);
+    });
+  }
+}
+
+/** Throws if the row is damaged. */
+export const decodeAnnounced = (row: Uint8Array | undefined): Map<NodeId, FeatureSupport> =>
+  new Map(row === undefined ? [] : (decodeCbor(row) as [NodeId, FeatureSupport][]));

@@ -1,0 +1,120 @@
+/** What operators are told of the members of the cluster, and of its features. */
+import { partitionId } from '../../../core/base/ids.ts';
+import type { NodeId } from '../../../core/base/ids.ts';
+import { pendingText } from '../../../core/ring/features.ts';
+import type { Metric } from '../../../ports/metric.ts';
+import type { NodeBasics } from '../../runtime/capability/capability.ts';
+import type { RingView } from '../../runtime/ring/ring-view.ts';
+import { isMovingIn } from '../../runtime/ring/rings.ts';
+import type { SiteRing } from '../../runtime/ring/rings.ts';
+import type { RecordStore } from '../../storage/store/record-store.ts';
+import { gauge, one } from '../../runtime/telemetry/metric-kinds.ts';
+import { NODE_STATES } from '../../runtime/telemetry/status.ts';
+import type { NodeStatus, SiteStatus, Status } from '../../runtime/telemetry/status.ts';
+import type { ClusterFeatures } from './cluster-features.ts';
+import type { ClusterMap } from './cluster-map.ts';
+import { joinCommand } from './join-command.ts';
+import type { Place } from './join-command.ts';
+
+type Sources = Pick<NodeBasics, 'self' | 'state'> & {
+  readonly map: ClusterMap;
+  readonly ring: RingView;
+  readonly store: Pick<RecordStore, 'hints'>;
+  readonly features: ClusterFeatures;
+  readonly place?: Place | undefined;
+};
+
+export const membershipStatus = (sources: Sources): Partial<Status> => {
+  const { self, state, map, ring, store, features } = sources;
+  const { site, n, partitions } = ring.inForce;
+  const members = new Map(ring.members().map((member) => [member.id, member]));
+  const nodes = ring.nodes().map((id): NodeStatus => {
+    const member = members.get(id);
+    const health = ring.healthOf(id);
+    const asMember = id === self ? state() : health === 'down' ? 'unknown' : 'serving';
+    const asOwner = ring.isRemoved(id) ? 'removed' : 'leaving';
+    return {
+      id,
+      state: member === undefined ? asOwner : asMember,
+      health,
+      site: ring.siteNameOf(id) ?? site.name,
+      zone: member?.zone ?? '',
+      weight: member?.weight ?? 0,
+      address: map.addressOf(id),
+      partitions: ring.partitionsOf(id),
+      hints: id === self ? store.hints.total : store.hints.countOf(id),
+    };
+  });
+  const sites = ring.sites().map(siteStatusOf);
+  const { cluster } = map;
+  return {
+    node: self,
+    cluster,
+    site: site.name,
+    sites,
+    n,
+    partitions,
+    nodes,
+    features: features.report(),
+  };
+};
+
+const siteStatusOf = (ring: SiteRing): SiteStatus => ({
+  name: ring.site.name,
+  n: ring.n,
+  members: ring.members.length,
+  moving: ring.table.filter((_, index) => isMovingIn(ring, partitionId(index))).length,
+});
+
+export const membershipNotes = (sources: Sources): readonly (string | false)[] => {
+  const { self, map, ring, features, place } = sources;
+  const { members, retired, n } = ring.inForce;
+  const isWaiting = !members.some(({ id }) => id === self) && !retired.includes(self);
+  const home = ring.siteNameOf(self);
+  return [
+    map.twinAddress !== undefined &&
+      `another node runs as ${self}, at ${map.twinAddress}: stop the newer one, and start it on an empty directory under another --id`,
+    ...features.report().pending.map(({ feature, behind }) => pendingText(feature, behind)),
+    home !== undefined &&
+      home !== (place?.site ?? home) &&
+      `${self} was started with --site ${place?.site}, but is a member of the site ${home}: leave --site out, or it will not start again`,
+    ring.isSiteGone &&
+      !ring.hasLeft(self) &&
+      `the site ${home} is no longer in the cluster: ${self} refuses clients, and hands what it holds to ${ring.inForce.site.name}`,
+    ring.isSiteUnfilled &&
+      `the site ${ring.inForce.site.name} refuses clients until it has a copy of every partition: \`coterie transfers\` tells how far it is`,
+    members.length < n &&
+      `replicas of each key: ${members.length} of ${n}; nodes: ${members.length}`,
+    ...map.mayReturn().map((node) => node !== self && returnNote(node)),
+    isWaiting &&
+      `${self} is no member yet: let it in with \`${joinCommand(self, place)}\` or \`node replace\``,
+  ];
+};
+
+const returnNote = (node: NodeId): string =>
+  `no deleted key is purged while the removed node ${node} may still return: if its data is lost ` +
+  `for good, run \`coterie node remove ${node} --gone\``;
+
+export const membershipMetrics = ({ self, state, ring, features }: Sources): readonly Metric[] => {
+  const { enabled, pending } = features.report();
+  return [
+    gauge(
+      'coterie_state',
+      '1 for the state that this node is in, 0 for the others.',
+      NODE_STATES.map((each) => ({ labels: { state: each }, value: Number(each === state()) })),
+    ),
+    one(
+      'coterie_partitions_owned',
+      'Partitions of which this node owns a replica.',
+      ring.partitionsOf(self),
+    ),
+    gauge(
+      'coterie_feature_enabled',
+      '1 if a cluster feature is enabled, 0 while it waits for some node.',
+      [
+        ...enabled.map((feature) => ({ labels: { feature }, value: 1 })),
+        ...pending.map(({ feature }) => ({ labels: { feature }, value: 0 })),
+      ],
+    ),
+  ];
+};

@@ -1,0 +1,66 @@
+/** Tells an operator why a change of membership would have no effect. */
+import type { NodeId } from '../../../core/base/ids.ts';
+import { applyEvent } from '../../../core/ring/history-fold.ts';
+import { siteNamed } from '../../../core/ring/members.ts';
+import type { Membership, MembershipEvent } from '../../../core/ring/members.ts';
+import { DEFAULT_SITE, nameOfSite } from '../../../core/ring/sites.ts';
+
+/**
+ * Undefined if `event` may be issued. Some events that the history would accept are refused too:
+ * it accepts them only for the sake of changes that were made on two sides of a split.
+ */
+export const refusalOf = (membership: Membership, event: MembershipEvent): string | undefined => {
+  if (event.type === 'add-site') {
+    if (siteNamed(membership, event.site) !== undefined) {
+      return `the site ${event.site} exists already: let nodes in with \`coterie node join\``;
+    }
+    const known = event.nodes.find(({ id }) => membership.homes.has(id));
+    return known && whyNotAdmitted(membership, known.id);
+  }
+  const isLate =
+    (event.type === 'replace' && !membership.members.some(({ id }) => id === event.node)) ||
+    (event.type === 'join' && whyNoSite(membership, event) !== undefined);
+  const isVoid = isLate || applyEvent(membership, event) === membership;
+  return isVoid ? whyVoid(membership, event) : undefined;
+};
+
+const whyVoid = (membership: Membership, event: MembershipEvent): string => {
+  const { members, retired, sites, homes } = membership;
+  const isMember = (node: NodeId): boolean => members.some(({ id }) => id === node);
+  const unknownSite = whyNoSite(membership, event);
+  if (unknownSite !== undefined) return unknownSite;
+  if (event.type === 'leave-site' || event.type === 'remove-site') {
+    return 'the last site cannot leave or be removed: no node would store the keys';
+  }
+  if (!('node' in event)) return `${event.type} changes nothing`;
+  if (event.type !== 'join' && !isMember(event.node)) {
+    if (!retired.includes(event.node)) return `there is no member ${event.node}`;
+    const advice = `if it died while it was leaving, \`coterie node remove ${event.node}\``;
+    return `${event.node} is no longer a member, and its place is taken: ${advice}`;
+  }
+  if (event.type !== 'leave' && event.type !== 'remove') {
+    return whyNotAdmitted(membership, event.type === 'replace' ? event.by : event.node);
+  }
+  if (sites.length === 1) {
+    return 'the last member cannot leave or be removed: no node would store the keys';
+  }
+  const site = nameOfSite(homes.get(event.node)!);
+  return `${event.node} is the last member of the site ${site}: use \`coterie site ${event.type} ${site}\``;
+};
+
+/** Undefined unless `event` is meant for a site that has no members. */
+const whyNoSite = (membership: Membership, event: MembershipEvent): string | undefined => {
+  const site = 'site' in event ? event.site : event.type === 'join' ? DEFAULT_SITE : undefined;
+  if (site === undefined || siteNamed(membership, site) !== undefined) return undefined;
+  const names = membership.sites.map(({ name }) => name).join(', ');
+  const advice = event.type === 'join' ? ': give one as --site, or use `coterie site add`' : '';
+  return `there is no site ${site}, only ${names}${advice}`;
+};
+
+const whyNotAdmitted = ({ retired }: Membership, node: NodeId): string => {
+  if (!retired.includes(node)) return `${node} is a member already`;
+  // Until then it may hold what nobody else has.
+  const once = `once \`coterie status\`, asked at ${node}, says to stop it`;
+  const advice = 'start it on an empty directory under another --id';
+  return `${node} is leaving, has left or was removed, and its id cannot be used again: ${once}, ${advice}`;
+};

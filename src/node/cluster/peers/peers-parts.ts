@@ -1,0 +1,54 @@
+/** What the links to other nodes are given: their ports, and the node's side of every greeting. */
+import type { NodeId } from '../../../core/base/ids.ts';
+import type { Clock } from '../../../ports/clock.ts';
+import type { Digest } from '../../../ports/digest.ts';
+import type { Links } from '../../../ports/links.ts';
+import type { Random } from '../../../ports/random.ts';
+import type { Trace } from '../../../ports/trace.ts';
+import type { Hello, PeerMessage } from '../../../wire/peer-messages.ts';
+import type { Config } from '../../runtime/config/config.ts';
+import type { Stages } from '../../runtime/turns/stages.ts';
+import type { PeerTrust } from './peer-greeting.ts';
+
+export type PeersParts = {
+  readonly self: NodeId;
+  readonly links: Links;
+  readonly clock: Clock;
+  readonly stages: Stages;
+  readonly random: Random;
+  readonly trace: Trace;
+  readonly digest: Digest;
+  readonly config: Config;
+  readonly trust: PeerTrust;
+  readonly hello: () => Hello;
+  /** Takes note of the features in a peer's hello, and says why they do not suffice, if so. */
+  readonly featureRefusal: (hello: Hello) => string | undefined;
+  /** Called for each new link, before its first words are made. */
+  readonly met: (hello: Hello) => void;
+  /** A frame has come from `node`, which was overdue. */
+  readonly answeredLate: (node: NodeId) => void;
+  /** The link to `node` is idle: what changes there is not heard until it opens again. */
+  readonly idled: (node: NodeId) => void;
+  /** The first messages on a new link, repeated with pings until they are known to have arrived. */
+  readonly firstWords: (node: NodeId) => readonly PeerMessage[];
+  /** Sent on each new link, so that a node that was away learns the present ring at once. */
+  readonly digests: () => readonly PeerMessage[];
+  /** Messages to add to a frame that holds `messages`. */
+  readonly besides: (node: NodeId, messages: readonly PeerMessage[]) => readonly PeerMessage[];
+  /**
+   * `reply` answers only the life of `from` that asked, over any link to it: its next life must not
+   * take the answer for its own.
+   */
+  readonly receive: (from: NodeId, message: PeerMessage, reply: Reply) => void;
+  readonly linksChanged: () => void;
+  /** The link to `node` is gone, and with it the answers to what it was asked. */
+  readonly lost: (node: NodeId) => void;
+  /** Whether `node` was removed too long ago to come back (RULES C8). */
+  readonly isRetired: (node: NodeId) => boolean;
+  /** The proven peer `by` says that this node was: 4410. */
+  readonly retired: (by: NodeId) => void;
+  /** Ends this node, since an older process runs under its id (RULES D4). */
+  readonly failed: (reason: string) => void;
+};
+
+export type Reply = (message: PeerMessage) => void;

@@ -1,0 +1,31 @@
+/** Declares what operations need of a node. */
+import type { DeadlineClock } from '../../../core/base/deadline.ts';
+import type { ScriptEngine } from '../../../core/datatypes/commands/scripts.ts';
+import type { NodeBasics } from '../../runtime/capability/capability.ts';
+import type { ForwardedRequests } from '../../requests/coordinator/forwarded-requests.ts';
+import type { Router, RouterParts } from '../../requests/coordinator/router.ts';
+import type { ClusterFeatures } from '../../cluster/membership/cluster-features.ts';
+import type { Deadlines } from '../../cluster/peers/deadlines.ts';
+import type { PeerClocks } from '../../cluster/peers/peer-clocks.ts';
+import type { Peers } from '../../cluster/peers/peers.ts';
+import type { Completeness } from '../../requests/replica/completeness.ts';
+import type { Phases } from '../../runtime/ring/phases.ts';
+import type { SegmentFetches } from '../../repair/segments/segment-fetches.ts';
+import type { RecordStore } from '../../storage/store/record-store.ts';
+
+export type Dependencies = NodeBasics &
+  Pick<RouterParts, 'ring' | 'sites' | 'prefixDefaults'> &
+  Pick<RouterParts, 'admission' | 'nursery' | 'replica'> & {
+    readonly clocks: Pick<PeerClocks, 'nowMs'>;
+    readonly completeness: Pick<Completeness, 'isComplete'>;
+    readonly deadlines: Deadlines;
+    readonly features: Pick<ClusterFeatures, 'enabled'>;
+    readonly forwarded: ForwardedRequests;
+    readonly peers: Pick<Peers, 'isOverdue' | 'hasMet'>;
+    readonly phases: Phases;
+    readonly router: Pick<Router, 'shared' | 'overload' | 'get' | 'roundsWithoutRead'>;
+    readonly scripts: ScriptEngine | undefined;
+    readonly segmentFetches: SegmentFetches;
+    readonly stalls: DeadlineClock;
+    readonly store: Pick<RecordStore, 'segments'>;
+  };

@@ -1,0 +1,165 @@
+/**
+ * Queues the operations of each key, and begins their rounds (RULES T1). A round is one quorum read,
+ * all the operations that were waiting when it began, and one write (`round.ts`). The next round
+ * begins as soon as this node's replica has that write, while the others are still being sent it.
+ */
+import { latestOf } from '../../../core/base/deadline.ts';
+import type { Key } from '../../../core/base/ids.ts';
+import { MissingSegment } from '../../../core/datatypes/segments/segment.ts';
+import type { SegmentId } from '../../../core/record/segment-list.ts';
+import type { OperationCommand } from '../../../wire/operation-messages.ts';
+import type { FailedReply } from '../../../wire/peer-messages.ts';
+import { failedReply } from '../../../wire/reply-codec.ts';
+import { crashed, failed, overloaded } from '../../requests/coordinator/refusals.ts';
+import { ColdSegment } from '../../storage/collections/segment-store.ts';
+import type { Dependencies } from './dependencies.ts';
+import { renewalHoldersOf } from './renewal-holders.ts';
+import { applyRound, failAll, isQueued, membersOf } from './round.ts';
+import type { Found, Waiting } from './round.ts';
+
+type Queue = {
+  readonly key: Key;
+  /** The operations of the round that is reading or computing, then those that came since. */
+  waiting: Waiting[];
+  /** Whether that round has found the key expired, and reads again to look for a renewal. */
+  seeksRenewal: boolean;
+};
+
+/** The timeout of a round's first read, ms. Each further read gets twice that of the one before. */
+const FIRST_READ_MS_MAX = 1000;
+/** One key may take this share of the node's coordinators. */
+const QUEUE_SHARE = 0.5;
+
+const refused = (reply: FailedReply): FailedReply => ({
+  ...reply,
+  details: { ...reply.details, outcome: 'refused' },
+});
+
+const UNREAD = refused(
+  failed('QUORUM_NOT_MET', 'another owner of the key is in reach, but was not read'),
+);
+const FETCHING = refused(failed('NOT_READY', 'this node is still fetching this large collection'));
+
+export class KeyRounds {
+  readonly counts = { rounds: 0, operations: 0 };
+  readonly #dependencies: Dependencies;
+  readonly #queues = new Map<Key, Queue>();
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** `isRead` says whether this node holds what a read would find. It is asked if the key is idle. */
+  add(waiting: Waiting, isRead?: () => boolean): void {
+    const { key } = waiting.operation;
+    const known = this.#queues.get(key)?.waiting;
+    if (known === undefined) {
+      const queue = { key, waiting: [waiting], seeksRenewal: false };
+      this.#queues.set(key, queue);
+      if (isRead === undefined) this.#read(queue);
+      else this.#applyIf(isRead, queue);
+    } else if (known.length < this.#dependencies.config.coordinatorsMax * QUEUE_SHARE) {
+      known.push(waiting);
+    } else {
+      const message = `${known.length} operations are waiting for this key`;
+      failAll(this.#dependencies, [waiting], failed('OVERLOADED', message, { retryAfterMs: 100 }));
+    }
+  }
+
+  /** The check that saves the read shares the stage `apply` with the dot. */
+  #applyIf(isRead: () => boolean, queue: Queue): void {
+    const { nursery, router } = this.#dependencies;
+    const round = [...queue.waiting];
+    router.roundsWithoutRead += 1;
+    nursery.inStage('apply', () => {
+      router.roundsWithoutRead -= 1;
+      let mayApply = false;
+      try {
+        mayApply = isRead();
+      } finally {
+        if (mayApply) this.#apply(queue, round, undefined);
+        else this.#read(queue);
+      }
+    });
+  }
+
+  /** Reads for the first operations of the queue. `lastReadMs` is the timeout of a read in vain. */
+  #read(queue: Queue, prefetched?: Set<SegmentId>, lastReadMs?: number): void {
+    const dependencies = this.#dependencies;
+    const { nursery, ring, router, segmentFetches } = dependencies;
+    const { key } = queue;
+    const waiting = (queue.waiting = queue.waiting.filter(isQueued));
+    if (waiting.length === 0 || nursery.isStopped || nursery.isFull) {
+      this.#queues.delete(key);
+      if (waiting.length > 0) failAll(dependencies, waiting, overloaded(nursery.alive));
+      return;
+    }
+    const { operation } = waiting[0]!;
+    const other = waiting.findIndex((each) => !haveSameTerms(each.operation, operation));
+    const round = waiting.slice(0, other < 0 ? waiting.length : other);
+    const { r, scope } = operation;
+    const deadline = latestOf(round);
+    const { leftMs } = deadline;
+    const timeoutMs =
+      lastReadMs === undefined
+        ? Math.min(Math.ceil(leftMs / 2), FIRST_READ_MS_MAX)
+        : Math.min(leftMs, 2 * lastReadMs);
+    const degraded = 'no-owner';
+    const awaited = {
+      owners: ring.readersIn(ring.placeOf(key).partition, 'owners'),
+      required: queue.seeksRenewal ? renewalHoldersOf(round, dependencies) : [],
+    };
+    const get = { key, r, scope, strict: false, degraded, round: awaited } as const;
+    router.shared.read(get, deadline.step(timeoutMs), membersOf(round), (read) => {
+      const isShort = read.type === 'failed' || read.answered !== undefined;
+      if (isShort && segmentFetches.isFetching(key)) failAll(dependencies, round, FETCHING);
+      else if (read.type === 'value' && !this.#lacksOwnerInReach(key, read))
+        return this.#apply(queue, round, read, prefetched);
+      else if (timeoutMs < leftMs) return this.#read(queue, prefetched, timeoutMs);
+      else failAll(dependencies, round, read.type === 'failed' ? refused(read) : UNREAD);
+      queue.seeksRenewal = false;
+      this.#read(queue);
+    });
+  }
+
+  /** An owner that was out of reach during the read may be back. */
+  #lacksOwnerInReach(key: Key, { answered }: Found): boolean {
+    if (answered === undefined) return false;
+    const { self, ring } = this.#dependencies;
+    const inReach = ring.readersIn(ring.placeOf(key).partition, 'owners');
+    return inReach.some((owner) => owner !== self && !answered.includes(owner));
+  }
+
+  /** The queue goes on even if the round throws. `prefetched`: segments, for an earlier try of it. */
+  #apply(
+    queue: Queue,
+    round: readonly Waiting[],
+    read: Found | undefined,
+    prefetched = new Set<SegmentId>(),
+  ): void {
+    const dependencies = this.#dependencies;
+    let cold: ColdSegment | undefined;
+    const crash = (error: unknown): void => {
+      if (error instanceof ColdSegment) return void (cold = error);
+      if (error instanceof MissingSegment) return failAll(dependencies, round, failedReply(error));
+      const { request } = round[0]!;
+      dependencies.trace.log('error', 'coordinator.crashed', { request, error: String(error) });
+      failAll(dependencies, round, crashed('unknown'));
+    };
+    queue.seeksRenewal = false;
+    const foundExpired = (): 'read-again' | 'go-on' => {
+      const holders = renewalHoldersOf(round, dependencies);
+      queue.seeksRenewal = holders.some((node) => read?.heard?.includes(node) !== true);
+      return queue.seeksRenewal ? 'read-again' : 'go-on';
+    };
+    const { counts } = this;
+    const applying = applyRound(dependencies, { round, read, prefetched, counts, foundExpired });
+    dependencies.turns.run(applying, crash, () => {
+      if (cold === undefined) this.#read(queue);
+      else cold.prefetch(() => this.#read(queue, prefetched));
+    });
+  }
+}
+
+const haveSameTerms = (a: OperationCommand, b: OperationCommand): boolean =>
+  a.r === b.r && a.w === b.w && a.dw === b.dw && a.scope === b.scope;

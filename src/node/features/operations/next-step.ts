@@ -1,0 +1,47 @@
+/** Decides where an operation goes next (RULES T1, T7). */
+import type { Attempts } from '../../../../actors/operation.ts';
+import type { NodeId } from '../../../core/base/ids.ts';
+
+/** An operation that comes from a `peer` is applied here or refused, and never forwarded. */
+export type Origin = 'client' | 'peer';
+
+/** The applier is the first remaining node that can apply the key's operations. */
+export type Applier = {
+  readonly node: NodeId;
+  /** Operations wait while the applier is overdue, or is taking its keys back. */
+  readonly isAwaited: boolean;
+  readonly knowsStamps: boolean;
+};
+
+export type Situation = {
+  readonly self: NodeId;
+  readonly origin: Origin;
+  readonly attempts: Attempts;
+  /** This node has just started, and an owner that all others use may look down to it. */
+  readonly isGreeting: boolean;
+  /** This is true for a plain SET that its client has not stamped. */
+  readonly takesStamp: boolean;
+  /**
+   * This describes the key's other open operations. They are `blocking` if an earlier one is held,
+   * or is a stamped SET, which may be sent again. They are `lapsing` if a node that will not answer
+   * may still begin one.
+   */
+  readonly others: 'none' | 'under way' | 'blocking' | 'lapsing';
+  readonly applier: Applier | undefined;
+};
+
+/** With the stamp `same`, a SET is sent again under the stamp of its lost attempt. */
+export type Step = 'wait' | 'refuse' | { readonly node: NodeId; readonly stamp?: 'new' | 'same' };
+
+export const nextStep = (situation: Situation): Step => {
+  const { self, origin, attempts, isGreeting, takesStamp, others, applier } = situation;
+  if (others === 'lapsing') return 'wait';
+  if (origin === 'peer') return attempts.passedOver.length > 0 ? 'refuse' : { node: self };
+  if (others === 'blocking' || isGreeting || applier?.isAwaited === true) return 'wait';
+  if (applier === undefined) return 'refuse';
+  const { node, knowsStamps } = applier;
+  if (attempts.lost !== undefined) return knowsStamps ? { node, stamp: 'same' } : 'refuse';
+  // If they were stamped, the SETs of a busy key would overtake each other and be sent twice.
+  const isAlone = others === 'none' && attempts.wasOvertaken === undefined;
+  return takesStamp && knowsStamps && isAlone && node !== self ? { node, stamp: 'new' } : { node };
+};

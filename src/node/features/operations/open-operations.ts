@@ -1,0 +1,302 @@
+/**
+ * The operations that this node has not answered yet: where each is, and when one that is held may
+ * go on (RULES T1, T7, A17). Those of one key go on in the order in which they came.
+ */
+import { NO_ATTEMPTS } from '../../../../actors/operation.ts';
+import type { Attempts, OperationEvent, Route } from '../../../../actors/operation.ts';
+import { hexOf } from '../../../core/base/ids.ts';
+import type { Key, NodeId } from '../../../core/base/ids.ts';
+import { NumberMap } from '../../../core/collections/number-map.ts';
+import { isPlainSet } from '../../../core/datatypes/stamped-set.ts';
+import type { Stamp } from '../../../core/datatypes/state.ts';
+import type { OperationCommand } from '../../../wire/operation-messages.ts';
+import type { Late, RequestId } from '../../../wire/peer-messages.ts';
+import { failed } from '../../requests/coordinator/refusals.ts';
+import type { Dependencies } from './dependencies.ts';
+import { nextStep } from './next-step.ts';
+import type { Origin, Situation, Step } from './next-step.ts';
+import { applierOf, writeRefusal } from './operation-terms.ts';
+import type { Waiting } from './round.ts';
+
+/** The open operations of one key. */
+type OfKey = {
+  count: number;
+  held: number;
+  /** Those that a node which will not answer may still begin. */
+  lapsing: number;
+  /** A stamped SET may be sent again, so no later operation goes out before its answer. */
+  stamped: Open | undefined;
+};
+
+type Open = {
+  readonly request: RequestId;
+  readonly operation: OperationCommand;
+  readonly origin: Origin;
+  readonly ofKey: OfKey;
+  attempts: Attempts;
+  sending: Sending | undefined;
+  wasSent: boolean;
+};
+
+/** Another node may begin an operation within `ms`, and has been told so by `beginByMs`. */
+type Window = { readonly ms: number; readonly beginByMs: number };
+
+type Sending = {
+  /** Each sending has its own, so that a repeated answer to an earlier one finds nothing. */
+  readonly number: RequestId;
+  readonly open: Open;
+  readonly node: NodeId;
+  /** On the monotonic clock. */
+  readonly sentAtMs: number;
+  readonly window: Window;
+  /** Its place in the queue of its key, if `node` is this one. */
+  readonly waiting: Waiting | undefined;
+  isLost: boolean;
+};
+
+type Wait = { readonly left: Set<Sending>; readonly done: () => void };
+
+/** For so long after a start, a peer without a link may only not have been greeted yet, ms. */
+const GREETING_MS = 1000;
+
+const NO_WINDOW: Window = { ms: 0, beginByMs: 0 };
+
+const NOBODY_LEFT = failed('GOING_AWAY', 'no node in reach takes the operation', {
+  outcome: 'refused',
+});
+
+export class OpenOperations {
+  readonly #dependencies: Dependencies;
+  readonly #open = new NumberMap<Open>();
+  readonly #keys = new Map<Key, OfKey>();
+  readonly #sendings = new NumberMap<Sending>();
+  readonly #held = new Set<Open>();
+  readonly #waits = new Set<Wait>();
+  readonly #greetingEndsMs: number;
+  #awaitsGreetingEnd = false;
+  #isReviewDue = false;
+  #lastStamp: Stamp | undefined;
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+    this.#greetingEndsMs = dependencies.clock.monotonicMs() + GREETING_MS;
+  }
+
+  get heldCount(): number {
+    return this.#held.size;
+  }
+
+  /** Returns where the operation goes at once, or undefined if it is to be held. */
+  open(request: RequestId, operation: OperationCommand, origin: Origin): Route | undefined {
+    const ofKey = this.#keys.get(operation.key) ?? {
+      count: 0,
+      held: 0,
+      lapsing: 0,
+      stamped: undefined,
+    };
+    if (ofKey.count++ === 0) this.#keys.set(operation.key, ofKey);
+    const open = {
+      request,
+      operation,
+      origin,
+      ofKey,
+      attempts: NO_ATTEMPTS,
+      sending: undefined,
+      wasSent: false,
+    };
+    this.#open.set(request, open);
+    const step = this.#stepOf(open, ofKey.held > 0);
+    return typeof step === 'string' ? undefined : this.#routeOf(open, step);
+  }
+
+  hold(request: RequestId, attempts: Attempts): void {
+    const open = this.#open.get(request)!;
+    open.attempts = attempts;
+    const mayGoOn = open.wasSent || this.#stepOf(open, open.ofKey.held > 0) !== 'wait';
+    open.ofKey.held += 1;
+    this.#held.add(open);
+    if (mayGoOn) this.review();
+    this.#endSending(open);
+  }
+
+  /** Notes that `node` has the operation. Returns the number to send. */
+  sending(
+    request: RequestId,
+    node: NodeId,
+    window: Window = NO_WINDOW,
+    waiting?: Waiting,
+  ): RequestId {
+    const { clock, nursery } = this.#dependencies;
+    const open = this.#open.get(request)!;
+    const number = open.wasSent ? nursery.nextRequest() : request;
+    open.wasSent = true;
+    const sentAtMs = clock.monotonicMs();
+    open.sending = { number, open, node, sentAtMs, window, waiting, isLost: false };
+    this.#sendings.set(number, open.sending);
+    return number;
+  }
+
+  isQueued(request: RequestId): boolean {
+    return this.#open.get(request)?.sending?.waiting?.isQueued === true;
+  }
+
+  /** Passes on what `node` says of the sending with this number. */
+  heard(node: NodeId, number: RequestId, event: OperationEvent): void {
+    const sending = this.#sendings.get(number);
+    if (sending?.node === node) this.#dependencies.nursery.deliver(sending.open.request, event);
+  }
+
+  cameLate(node: NodeId, { request, clockMs }: Late): void {
+    const sending = this.#sendings.get(request);
+    if (sending === undefined) return;
+    const { sentAtMs, window } = sending;
+    const grantedMs = this.#dependencies.deadlines.grantedMs(clockMs, window.beginByMs, sentAtMs);
+    this.heard(node, request, { type: 'operation.late', hadMs: Math.min(grantedMs, window.ms) });
+  }
+
+  /** Tells the operations at those nodes that no answer is to be expected. */
+  giveUpOn(isLost: (node: NodeId) => boolean): void {
+    if (this.#sendings.size === 0) return;
+    const { clock, nursery } = this.#dependencies;
+    for (const sending of this.#sendings.values()) {
+      if (sending.isLost || !isLost(sending.node)) continue;
+      sending.isLost = true;
+      sending.open.ofKey.lapsing += 1;
+      const lapseMs = Math.max(
+        1,
+        Math.ceil(sending.sentAtMs + sending.window.ms - clock.monotonicMs()),
+      );
+      nursery.deliver(sending.open.request, { type: 'operation.lost', lapseMs });
+    }
+  }
+
+  close(request: RequestId): void {
+    const open = this.#open.get(request);
+    if (open === undefined) return;
+    const { ofKey } = open;
+    this.#open.delete(request);
+    if (--ofKey.count === 0) this.#keys.delete(open.operation.key);
+    if (ofKey.stamped === open) ofKey.stamped = undefined;
+    if (ofKey.held > 0) {
+      if (this.#held.delete(open)) ofKey.held -= 1;
+      this.review();
+    }
+    this.#endSending(open);
+  }
+
+  /** Calls `done` once the operations of `key` that this node is applying have been answered. */
+  afterRounds(key: Key, done: () => void): void {
+    const { self } = this.#dependencies;
+    this.#afterAnswers(({ node, open }) => node === self && open.operation.key === key, done);
+  }
+
+  /** Calls `done` once the operations that are at `peer`, or would go there now, have come back. */
+  afterHandOver(peer: NodeId, done: () => void): void {
+    const wouldGo = ({ operation, attempts }: Open): boolean =>
+      applierOf(
+        operation.key,
+        attempts.passedOver.filter((node) => node !== peer),
+        this.#dependencies,
+      ) === peer;
+    this.#afterAnswers(({ node, open }) => node === peer || wouldGo(open), done);
+  }
+
+  #afterAnswers(matches: (sending: Sending) => boolean, done: () => void): void {
+    const left = this.#sendings.values().filter(matches);
+    if (left.length === 0) done();
+    else this.#waits.add({ left: new Set(left), done });
+  }
+
+  #endSending(open: Open): void {
+    const { sending } = open;
+    if (sending === undefined) return;
+    open.sending = undefined;
+    this.#sendings.delete(sending.number);
+    if (sending.waiting !== undefined) sending.waiting.isQueued = false;
+    if (sending.isLost) open.ofKey.lapsing -= 1;
+    for (const wait of this.#waits) {
+      if (!wait.left.delete(sending) || wait.left.size > 0) continue;
+      this.#waits.delete(wait);
+      wait.done();
+    }
+  }
+
+  /** `isBehind`: an earlier operation of its key is held. */
+  #stepOf(open: Open, isBehind: boolean): Step {
+    const { self, peers, phases } = this.#dependencies;
+    const { operation, origin, attempts, ofKey } = open;
+    const isOwn = origin === 'client';
+    let others: Situation['others'] = ofKey.count === 1 ? 'none' : 'under way';
+    if (isBehind || (ofKey.stamped ?? open) !== open) others = 'blocking';
+    if (ofKey.lapsing > 0) others = 'lapsing';
+    const { key, stamp } = operation;
+    const node = isOwn ? applierOf(key, attempts.passedOver, this.#dependencies) : undefined;
+    const applier = node && {
+      node,
+      isAwaited: phases.of(node) === 'resuming' || peers.isOverdue(node),
+      knowsStamps: phases.isAnnouncedBy(node),
+    };
+    const isGreeting = isOwn && this.#isGreeting(key);
+    const takesStamp = isOwn && stamp === undefined && isPlainSet(operation);
+    return nextStep({ self, origin, attempts, isGreeting, takesStamp, others, applier });
+  }
+
+  #routeOf(open: Open, { node, stamp }: Exclude<Step, string>): Route {
+    if (stamp === 'same') return { node, stamp: open.attempts.lost!.stamp };
+    if (open.origin === 'client') open.ofKey.stamped = stamp && open;
+    return { node, stamp: stamp && this.#nextStamp() };
+  }
+
+  #isGreeting(key: Key): boolean {
+    const { self, clock, peers, phases, ring } = this.#dependencies;
+    const leftMs = phases.of(self) === 'ready' ? 0 : this.#greetingEndsMs - clock.monotonicMs();
+    const isUnmet = (owner: NodeId): boolean => owner !== self && !peers.hasMet(owner);
+    if (leftMs <= 0 || !ring.ownersOf(key).some(isUnmet)) return false;
+    if (this.#awaitsGreetingEnd) return true;
+    this.#awaitsGreetingEnd = true;
+    clock.setTimeout(() => {
+      this.#awaitsGreetingEnd = false;
+      this.review();
+    }, Math.ceil(leftMs));
+    return true;
+  }
+
+  #nextStamp(): Stamp {
+    const { clocks, random } = this.#dependencies;
+    const time = Math.max(0, Math.floor(clocks.nowMs()));
+    const count = time === this.#lastStamp?.time ? this.#lastStamp.count + 1 : 0;
+    return (this.#lastStamp = { time, count, id: hexOf(random.bytes(8)) });
+  }
+
+  /** Call whenever a held operation may be able to go on. */
+  readonly review = (): void => {
+    if (this.#isReviewDue || this.#held.size === 0) return;
+    const { clock, nursery } = this.#dependencies;
+    this.#isReviewDue = true;
+    clock.endOfTurn(() => {
+      this.#isReviewDue = false;
+      if (nursery.isStopped) return;
+      const waiting = new Set<OfKey>();
+      for (const open of [...this.#held].toSorted((a, b) => a.request - b.request)) {
+        const step = this.#stepOf(open, waiting.has(open.ofKey));
+        if (step === 'wait') waiting.add(open.ofKey);
+        else this.#release(open, step === 'refuse' ? undefined : this.#routeOf(open, step));
+      }
+    });
+  };
+
+  #release(open: Open, route: Route | undefined): void {
+    const { request, operation, attempts, ofKey } = open;
+    this.#held.delete(open);
+    ofKey.held -= 1;
+    // Too few nodes may be left in reach by now.
+    const refusal =
+      route === undefined ? attempts.refusal : writeRefusal(operation, this.#dependencies);
+    this.#dependencies.nursery.deliver(
+      request,
+      route === undefined || refusal !== undefined
+        ? { type: 'operation.refused', reply: refusal ?? NOBODY_LEFT }
+        : { type: 'operation.routed', route },
+    );
+  }
+}

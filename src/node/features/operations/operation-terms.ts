@@ -1,0 +1,55 @@
+/** The quorums of an operation, the node that applies it, and the reasons to refuse it (RULES T1). */
+import type { Key, NodeId } from '../../../core/base/ids.ts';
+import type { OperationCommand } from '../../../wire/operation-messages.ts';
+import type { FailedReply } from '../../../wire/peer-messages.ts';
+import { defaultsOf } from '../../requests/coordinator/prefix-defaults.ts';
+import { quorumRefusal, reachRefusal } from '../../requests/coordinator/refusals.ts';
+import type { Dependencies } from './dependencies.ts';
+
+export type Quorums = Readonly<Record<'r' | 'w' | 'dw' | 'n', number>>;
+
+export const quorumsOf = (
+  { key, r, w, dw }: OperationCommand,
+  { config, ring, prefixDefaults }: Dependencies,
+): Quorums => {
+  const n = ring.ownersOf(key).length;
+  const defaults = defaultsOf(prefixDefaults, key);
+  return {
+    r: r ?? Math.min(defaults.r ?? config.defaultR, n),
+    w: w ?? Math.min(defaults.w ?? config.defaultW, n),
+    dw: dw ?? Math.min(defaults.dw ?? config.defaultDw, n),
+    n,
+  };
+};
+
+export const writeRefusal = (
+  operation: OperationCommand,
+  dependencies: Dependencies,
+): FailedReply | undefined => {
+  const { ring, sites } = dependencies;
+  const { partition } = ring.placeOf(operation.key);
+  const quorums = quorumsOf(operation, dependencies);
+  const inReach = ring.readersIn(partition, 'anyone');
+  return (
+    quorumRefusal(quorums, quorums.n, false) ??
+    reachRefusal(ring.ownersIn(partition), inReach, Math.max(quorums.w, quorums.dw)) ??
+    sites.refusalOf(operation)
+  );
+};
+
+/** Owners go by rank, slow ones too, so that all nodes choose the same. Then come the fallbacks. */
+export const applierOf = (
+  key: Key,
+  passedOver: readonly NodeId[],
+  { ring, phases }: Dependencies,
+): NodeId | undefined => {
+  const { partition } = ring.placeOf(key);
+  const owners = ring.ownersIn(partition);
+  const isLeft = (node: NodeId): boolean =>
+    ring.healthOf(node) !== 'down' && phases.of(node) !== 'stopping' && !passedOver.includes(node);
+  return (
+    owners.find((node) => isLeft(node) && phases.of(node) !== 'returning') ??
+    owners.find(isLeft) ??
+    ring.readersIn(partition, 'anyone').find(isLeft)
+  );
+};

@@ -1,0 +1,76 @@
+/** Applies operations on typed keys, for this node's clients and for other nodes (RULES T). */
+import { isReadOnly, needsCollections } from '../../../core/datatypes/operation.ts';
+import { COLLECTIONS, DATATYPES } from '../../../core/ring/features.ts';
+import type { Capability } from '../../runtime/capability/capability.ts';
+import { roleOn } from '../../runtime/capability/client-requests.ts';
+import { failed } from '../../requests/coordinator/refusals.ts';
+import { one, total } from '../../runtime/telemetry/metric-kinds.ts';
+import { operateStamped } from './client-stamps.ts';
+import type { Dependencies } from './dependencies.ts';
+import { OpenOperations } from './open-operations.ts';
+import { Operations } from './operations.ts';
+
+const REPEATED = failed('RETRY_TOO_OLD', 'only a strong key recognises the repeat of an operation');
+
+export const operating = (dependencies: Dependencies): Capability => {
+  const { ring, turns } = dependencies;
+  const open = new OpenOperations(dependencies);
+  const operations = new Operations(dependencies, open);
+  return {
+    requests: {
+      operate: {
+        needs: (request) => roleOn(isReadOnly(request) ? 'read' : 'write', request.key),
+        feature: (request) => {
+          if (needsCollections(request)) return COLLECTIONS;
+          return operations.isReadHere(request) ? undefined : DATATYPES;
+        },
+        handle: (request, answer, deadline) => {
+          if (request.stamped) operateStamped(dependencies, operations, request, deadline, answer);
+          else if ((request.attempt ?? 1) === 1) operations.operate(request, deadline, answer);
+          else answer(REPEATED);
+        },
+      },
+    },
+    messages: {
+      operate: (from, message, reply) => operations.forwarded(from, message, reply),
+      operated: (node, { request, reply }) =>
+        open.heard(node, request, { type: 'operation.answered', node, reply }),
+      late: (node, late) => open.cameLate(node, late),
+    },
+    on: {
+      peerLost: (peer) => open.giveUpOn((node) => node === peer),
+      // A node that has just left the ring is not judged any more, but still answers.
+      healthChanged: () => {
+        open.giveUpOn((node) => ring.healthOf(node) === 'down' && ring.nodes().includes(node));
+        open.review();
+      },
+      ringChanged: open.review,
+      linksChanged: open.review,
+      phaseChanged: open.review,
+      peerHeard: open.review,
+      handOverAsked: (peer, done) => open.afterHandOver(peer, done),
+    },
+    metrics: () => [
+      one(
+        'coterie_sliced_work_waiting',
+        'Long requests and busy connections that wait for a later turn of the event loop.',
+        turns.waiting,
+      ),
+      one(
+        'coterie_operations_held',
+        'Operations on typed keys that wait here, mostly for an owner that does not answer.',
+        open.heldCount,
+      ),
+      total(
+        'coterie_operations_applied_total',
+        'Operations on typed keys that this node has applied as their first owner in reach.',
+        operations.rounds.counts.operations,
+      ),
+      total(
+        'coterie_operation_rounds_total',
+        'Rounds in which operations on a typed key shared one read and at most one write.',
+        operations.rounds.counts.rounds,
+      ),
+    ],
+  };
+};

@@ -1,0 +1,204 @@
+/**
+ * Routes the operations on typed keys (RULES T1).
+ *
+ *   reads only ─▶ quorum get, here ─▶ applied to the merged record
+ *   otherwise ──▶ operation machine ─▶ first owner in reach ─▶ queue of the key (`key-rounds.ts`)
+ */
+import { operationMachine } from '../../../../actors/operation.ts';
+import type { OperationInput, OperationPorts } from '../../../../actors/operation.ts';
+import { Deadline } from '../../../core/base/deadline.ts';
+import type { NodeId } from '../../../core/base/ids.ts';
+import { isList } from '../../../core/datatypes/listing.ts';
+import { isReadOnly } from '../../../core/datatypes/operation.ts';
+import type {
+  ForwardedOperation,
+  OperationCommand,
+  OperationMessage,
+  OperationReply,
+} from '../../../wire/operation-messages.ts';
+import type { Late, RequestId } from '../../../wire/peer-messages.ts';
+import { encodedAhead } from '../../../wire/result-forms.ts';
+import {
+  TOO_LATE,
+  crashed,
+  failed,
+  siteRefusal,
+  sizeRefusal,
+  stateRefusal,
+} from '../../requests/coordinator/refusals.ts';
+import { Replies } from '../../requests/coordinator/replies.ts';
+import type { Dependencies } from './dependencies.ts';
+import { KeyRounds } from './key-rounds.ts';
+import type { Origin } from './next-step.ts';
+import type { OpenOperations } from './open-operations.ts';
+import { applierOf, quorumsOf, writeRefusal } from './operation-terms.ts';
+import { readOnly } from './read-only.ts';
+import { isQuorumWith, ownHeaderOf } from './sender-copy.ts';
+
+type Hear = (reply: OperationReply) => void;
+
+/** The rest of the time is for the answer: a refusal that came too late would count as unknown. */
+const FORWARDED_SHARE = 0.9;
+
+const RETURNING = failed('NOT_READY', 'this node is still catching up', { outcome: 'refused' });
+
+/** A client that tried again within the same timeout would have even less time. */
+const TOO_MUCH = failed(
+  'TIMEOUT',
+  'the owner of the key could not apply the operation in time: send less at once',
+  { outcome: 'refused', retryable: false },
+);
+
+export class Operations {
+  readonly rounds: KeyRounds;
+  readonly #dependencies: Dependencies;
+  readonly #replies: Replies<OperationReply>;
+  readonly #open: OpenOperations;
+
+  constructor(dependencies: Dependencies, open: OpenOperations) {
+    this.#dependencies = dependencies;
+    this.#open = open;
+    this.#replies = new Replies(dependencies.nursery, (request) => open.close(request));
+    this.rounds = new KeyRounds(dependencies);
+  }
+
+  /** An operation of a client of this node. */
+  operate(operation: OperationCommand, deadline: Deadline, hear: Hear): void {
+    const tooLarge = sizeRefusal(operation, this.#dependencies.config);
+    if (tooLarge !== undefined) return hear(tooLarge);
+    if (this.isReadHere(operation)) readOnly(this.#dependencies, operation, deadline, hear);
+    else this.#start(operation, deadline, 'client', this.#ports, hear);
+  }
+
+  /** An operation that another node wants applied here. */
+  forwarded(
+    from: NodeId,
+    operation: ForwardedOperation & { readonly request: RequestId },
+    send: (message: OperationMessage | Late) => void,
+  ): void {
+    const { request, beginByMs } = operation;
+    const { forwarded, turns } = this.#dependencies;
+    const answer: Hear = (reply) => send({ type: 'operated', request, reply });
+    const crash = (): void => answer(crashed('unknown'));
+    const hear: Hear = (reply) => {
+      if (reply === TOO_LATE && beginByMs !== undefined) send(forwarded.giveBack(from, operation));
+      else if (reply.type === 'failed' || !reply.results.some(isList)) answer(reply);
+      else
+        turns.run(
+          encodedAhead(reply.results),
+          crash,
+          (all) => all && answer({ ...reply, results: all }),
+        );
+    };
+    const { ring, stalls, state } = this.#dependencies;
+    const refusal = stateRefusal(state()) ?? siteRefusal(ring) ?? this.#returnRefusal(operation);
+    // The next owner may get a key only once its rounds here have reached W, or both would order it.
+    if (refusal !== undefined) return this.#open.afterRounds(operation.key, () => hear(refusal));
+    const isRead = (): boolean => isQuorumWith(from, operation, this.#dependencies);
+    const ports: OperationPorts = {
+      ...this.#ports,
+      // An operation that was held needs a read of its own.
+      submit: ({ input }) => this.#applyHere(input, operation, input.route && isRead),
+    };
+    this.#start(operation, Deadline.ofMessage(stalls, operation), 'peer', ports, hear);
+  }
+
+  /** For a sender that has not heard of this node's return, or is of an older release (D3). */
+  #returnRefusal({ key }: OperationCommand): OperationReply | undefined {
+    const { self, phases } = this.#dependencies;
+    if (phases.of(self) !== 'returning') return undefined;
+    const applier = applierOf(key, [], this.#dependencies) ?? self;
+    return phases.of(applier) === 'ready' ? RETURNING : undefined;
+  }
+
+  /** Unless the quorums overlap, only the node that applies the writes is sure to know them. */
+  isReadHere(operation: OperationCommand): boolean {
+    if (!isReadOnly(operation)) return false;
+    const { r, w, n } = quorumsOf(operation, this.#dependencies);
+    return operation.r !== undefined || r + w > n;
+  }
+
+  #start(
+    operation: OperationCommand,
+    deadline: Deadline,
+    origin: Origin,
+    ports: OperationPorts,
+    hear: Hear,
+  ): void {
+    const { admission, nursery, router } = this.#dependencies;
+    const { key } = operation;
+    const refusal = router.overload(key) ?? writeRefusal(operation, this.#dependencies);
+    if (refusal !== undefined) {
+      nursery.refused('put', key, refusal);
+      return hear(refusal);
+    }
+    this.#replies.start({
+      logic: operationMachine,
+      inputOf: (request): OperationInput => ({
+        request,
+        key,
+        operation,
+        route: this.#open.open(request, operation, origin),
+        deadline,
+        timeoutMs: deadline.leftMs,
+        ports,
+      }),
+      hear: admission.timed('write', hear),
+      outcome: 'unknown',
+    });
+  }
+
+  #applyHere(input: OperationInput, operation: OperationCommand, isRead?: () => boolean): void {
+    const { self, nursery, state } = this.#dependencies;
+    // The node may have begun to stop while the operation was held.
+    const reply = stateRefusal(state());
+    if (reply !== undefined) {
+      const event = { type: 'operation.answered', node: self, reply } as const;
+      return this.#open.afterRounds(input.key, () => nursery.deliver(input.request, event));
+    }
+    const { request, deadline } = input;
+    const waiting = { request, operation, deadline, isQueued: true };
+    this.#open.sending(request, self, undefined, waiting);
+    this.rounds.add(waiting, isRead);
+  }
+
+  readonly #ports: OperationPorts = {
+    hold: (request, attempts) => this.#open.hold(request, attempts),
+    submit: ({ input, route, windowMs, tooShortMs }) => {
+      const { self, deadlines, nursery, send } = this.#dependencies;
+      const { operation, deadline } = input;
+      const { node: to, stamp } = route!;
+      if (to === self) return this.#applyHere(input, stamp ? { ...operation, stamp } : operation);
+      // Clocks differ, so the other node is told how much of the client's time it has.
+      const timeoutMs = Math.ceil(deadline.leftMs * FORWARDED_SHARE);
+      const withinMs = Math.min(windowMs, timeoutMs);
+      if (withinMs < tooShortMs || !deadline.mayBegin) {
+        const reply = withinMs < tooShortMs ? TOO_MUCH : TOO_LATE;
+        return nursery.deliver(input.request, { type: 'operation.answered', node: self, reply });
+      }
+      const beginByMs = deadlines.onClockOf(to, withinMs);
+      const request = this.#open.sending(input.request, to, { ms: withinMs, beginByMs });
+      const { key, commands, stopsAtError, abortsAtLimit, r, w, dw, scope } = operation;
+      const type = 'operate';
+      const header = ownHeaderOf(key, this.#dependencies);
+      send(to, {
+        type,
+        request,
+        key,
+        commands,
+        stopsAtError,
+        abortsAtLimit,
+        timeoutMs,
+        r,
+        w,
+        dw,
+        scope,
+        header,
+        beginByMs,
+        stamp: stamp ?? operation.stamp,
+      });
+    },
+    isQueued: ({ request }) => this.#open.isQueued(request),
+    reply: (request, reply) => this.#replies.answer(request, reply),
+  };
+}

@@ -1,0 +1,226 @@
+/**
+ * Applies the operations of one round to what was read, and replicates the outcome (RULES T1). A
+ * long round is computed in slices, during which only the later operations of its key wait (L7).
+ */
+import type { GetReply } from '../../../../actors/get.ts';
+import type { OperationInput } from '../../../../actors/operation.ts';
+import type { Minted } from '../../../../actors/put.ts';
+import { latestOf } from '../../../core/base/deadline.ts';
+import { hexOf } from '../../../core/base/ids.ts';
+import type { Key, PutId } from '../../../core/base/ids.ts';
+import type { Slices } from '../../../core/base/slices.ts';
+import { applying, isReadOnly } from '../../../core/datatypes/operation.ts';
+import type { Outcome } from '../../../core/datatypes/operation.ts';
+import { isError } from '../../../core/datatypes/results.ts';
+import { isOvertaken, isPlainSet } from '../../../core/datatypes/stamped-set.ts';
+import { EMPTY_RECORD } from '../../../core/record/record.ts';
+import type { SegmentId } from '../../../core/record/segment-list.ts';
+import type { OperationCommand, OperationReply } from '../../../wire/operation-messages.ts';
+import type { FailedReply, RequestId } from '../../../wire/peer-messages.ts';
+import { failedReply } from '../../../wire/reply-codec.ts';
+import { limitsWith } from '../../runtime/config/datatype-limits.ts';
+import { defaultsOf } from '../../requests/coordinator/prefix-defaults.ts';
+import {
+  ONLY_COPY_DAMAGED,
+  TOO_LATE,
+  failed,
+  overloaded,
+} from '../../requests/coordinator/refusals.ts';
+import type { OpenState } from '../../requests/replica/mints.ts';
+import { LONG_TURNS } from '../../runtime/turns/turns.ts';
+import type { Dependencies } from './dependencies.ts';
+import { quorumsOf, writeRefusal } from './operation-terms.ts';
+
+export type Waiting = Pick<OperationInput, 'request' | 'operation' | 'deadline'> & {
+  /** An operation is queued until it is written or answered, so none is applied after a timeout. */
+  isQueued: boolean;
+};
+
+export type Found = Extract<GetReply, { readonly type: 'value' }>;
+
+/** All operations of a round have the same key and quorums. */
+type Round = readonly Waiting[];
+
+type Work = {
+  readonly round: Round;
+  readonly read: Found | undefined;
+  readonly prefetched: Set<SegmentId>;
+  readonly counts: { rounds: number; operations: number };
+  readonly foundExpired: () => 'read-again' | 'go-on';
+};
+
+const NO_OWNER = failed('QUORUM_NOT_MET', 'no owner of the key could be read', {
+  outcome: 'refused',
+});
+
+/** Applies one round. The operations that stay queued get another round. */
+export function* applyRound(dependencies: Dependencies, work: Work): Slices<void> {
+  const { self, nursery, random, replica, store } = dependencies;
+  const { read, prefetched, counts } = work;
+  const queued = work.round.filter(isQueued);
+  if (queued.length === 0) return;
+  const { operation } = queued[0]!;
+  const { key } = operation;
+  const degraded = read?.degraded === true;
+  // The owners that the read went without may also have left too few nodes for the write.
+  const tooFew = degraded ? writeRefusal(operation, dependencies) : undefined;
+  if (tooFew !== undefined) return failAll(dependencies, queued, tooFew);
+  if (nursery.isFull) return failAll(dependencies, queued, overloaded(nursery.alive));
+
+  const putId = hexOf(random.bytes(8)) as PutId;
+  const open = replica.openState(key, putId, read?.record ?? EMPTY_RECORD);
+  if (open.holdsExpired && work.foundExpired() === 'read-again') return;
+  // Deadlines are checked after the write is dated, so that a stall cannot give it a later date.
+  const timely = queued.filter(mayBegin);
+  // A26: the first command must make the lost state irrelevant. The next operation may do so.
+  const isDamaged = replica.damaged.has(key);
+  if (isDamaged && timely[0] !== undefined && !replacesKey(timely[0].operation))
+    return failAll(dependencies, [timely[0]], ONLY_COPY_DAMAGED);
+  const round: Waiting[] = [];
+  const computing = computed(dependencies, key, open, timely, round);
+  const outcome = yield* store.segments.reading(
+    { key, record: open.record, prefetched },
+    computing,
+  );
+  if (outcome === undefined) return;
+  if (isDamaged && round.length > 0 && isError(outcome.results[0]![0]!))
+    return failAll(dependencies, [round[0]!], ONLY_COPY_DAMAGED);
+  // A DEL of a damaged key has found nothing, and must be written all the same.
+  const isSame = outcome.state === open.state && !(isDamaged && round.length > 0);
+  const staysSame = isSame && !outcome.results.every(isOvertaken);
+  // Only an owner's copy can show that there is nothing to delete (A13).
+  const isUnfounded = staysSame && degraded && !isCompleteOwner(dependencies, key);
+  let minted = isSame ? undefined : open.mintNext(outcome.state);
+  if (staysSame && !isUnfounded && lacksDisks(dependencies, round, open)) minted = open.mintSame();
+  for (const waiting of round) waiting.isQueued = false;
+  counts.rounds += 1;
+  counts.operations += round.length;
+  const answerAll = (): void =>
+    round.forEach((waiting, at) => {
+      const results = outcome.results[at]!;
+      answer(dependencies, waiting, { type: 'operated', results, node: self, degraded });
+    });
+  if (minted?.type === 'refused') failAll(dependencies, round, failedReply(minted.error));
+  else if (minted !== undefined) replicate(dependencies, round, putId, minted, answerAll);
+  else if (isUnfounded) failAll(dependencies, round, NO_OWNER);
+  else answerAll();
+  if (timely.length === queued.length) return;
+  const late = queued.filter((it) => it.isQueued && !mayBegin(it));
+  failAll(dependencies, late, TOO_LATE);
+}
+
+/**
+ * Computes a prefix of `timely` without writing it, and adds those operations to `round`. Returns
+ * undefined if something that happened between the slices forbids the write (L7).
+ */
+function* computed(
+  dependencies: Dependencies,
+  key: Key,
+  open: OpenState,
+  timely: Round,
+  round: Waiting[],
+): Slices<Outcome | undefined> {
+  const { config, features, nursery, prefixDefaults, random } = dependencies;
+  const { ring, scripts, turns } = dependencies;
+  // The fields are copied one by one, since two spreads cost more than a SET itself.
+  const { nowMs, id, writer, mark } = open.write;
+  const limits = limitsWith(config, features.enabled);
+  const defaultTtlMs = defaultsOf(prefixDefaults, key).ttlMs;
+  const write = { nowMs, id, writer, mark, limits, defaultTtlMs, holdsExpired: open.holdsExpired };
+  const { partition } = ring.placeOf(key);
+  const version = ring.versionOf(partition);
+  const firstTurn = turns.counts.turns;
+  let steps = 0;
+  let turn = firstTurn;
+  const endsBefore = (next: Waiting): boolean =>
+    steps > LONG_TURNS * config.turnStepsMax || (turn !== firstTurn && isOver(next));
+  const operations = taken(timely, round, endsBefore);
+  const slices = applying(open.state, operations, write, { key, scripts, random });
+  let next = slices.next();
+  for (; next.done !== true; next = slices.next()) {
+    steps += next.value;
+    yield next.value;
+    if (turn === turns.counts.turns) continue;
+    turn = turns.counts.turns;
+    if (round.some(isOver)) return undefined;
+  }
+  if (turn === firstTurn) return next.value;
+  if (round.some(isOver)) return undefined;
+  const refusal = nursery.isFull
+    ? overloaded(nursery.alive)
+    : writeRefusal(round[0]!.operation, dependencies);
+  if (refusal !== undefined) return void failAll(dependencies, round, refusal);
+  return version === ring.versionOf(partition) && open.reopen() ? next.value : undefined;
+}
+
+function* taken(
+  from: Round,
+  into: Waiting[],
+  endsBefore: (next: Waiting) => boolean,
+): Generator<OperationCommand> {
+  for (const waiting of from) {
+    if (endsBefore(waiting)) return;
+    into.push(waiting);
+    yield waiting.operation;
+  }
+}
+
+const replicate = (
+  dependencies: Dependencies,
+  round: Round,
+  putId: PutId,
+  minted: Minted,
+  applied: () => void,
+): void => {
+  const { router, sites } = dependencies;
+  const { operation } = round[0]!;
+  const { w, dw } = quorumsOf(operation, dependencies);
+  const { key, scope } = operation;
+  // The write goes on until the last deadline, and each operation keeps its own.
+  const deadline = latestOf(round);
+  const write = { key, putId, minted, w, dw, strict: false, scope, deadline };
+  // Other sites fill in quorums of their own.
+  const asked = scope === 'all' ? { ...write, w: operation.w, dw: operation.dw } : write;
+  const hear = sites.afterPut(asked, deadline, (reply) => {
+    if (reply.type === 'applied') return applied();
+    failAll(dependencies, round, { ...reply, details: { ...reply.details, outcome: 'unknown' } });
+  });
+  router.shared.replicate(write, membersOf(round), hear);
+};
+
+/** Returns whether no-op writes rely on a record that may be less durable than they require. */
+const lacksDisks = (dependencies: Dependencies, round: Round, open: OpenState): boolean => {
+  if (open.record.siblings.length === 0 || round.every((it) => isReadOnly(it.operation)))
+    return false;
+  const { operation } = round[0]!;
+  const { dw } = quorumsOf(operation, dependencies);
+  return dw > 1 || operation.scope === 'all' || (dw === 1 && !open.isOnDisk());
+};
+
+const isCompleteOwner = ({ ring, completeness }: Dependencies, key: Key): boolean => {
+  const { partition } = ring.placeOf(key);
+  return ring.isOwner(partition) && completeness.isComplete(partition);
+};
+
+const replacesKey = (operation: OperationCommand): boolean => {
+  const commands = operation.commands.slice(0, 1);
+  return (
+    ['del', 'unlink'].includes(commands[0]?.name ?? '') || isPlainSet({ ...operation, commands })
+  );
+};
+
+const mayBegin = ({ deadline }: Waiting): boolean => deadline.mayBegin;
+
+const isOver = (waiting: Waiting): boolean => !waiting.isQueued || !mayBegin(waiting);
+
+export const isQueued = (waiting: Waiting): boolean => waiting.isQueued;
+
+export const membersOf = (round: Round): readonly RequestId[] => round.map((it) => it.request);
+
+export const failAll = (dependencies: Dependencies, round: Round, reply: FailedReply): void => {
+  for (const waiting of round) waiting.isQueued = false;
+  for (const waiting of round) answer(dependencies, waiting, reply);
+};
+
+const answer = ({ self, nursery }: Dependencies, to: Waiting, reply: OperationReply): void =>
+  nursery.deliver(to.request, { type: 'operation.answered', node: self, reply });

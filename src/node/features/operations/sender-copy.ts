@@ -1,0 +1,35 @@
+/**
+ * Saves the read of a round (RULES T1). An owner that passes an operation on sends the header of its
+ * own record along. If the receiver is an owner with the same header, the two are a read quorum.
+ */
+import { sameBytes } from '../../../core/base/bytes.ts';
+import type { Key, NodeId } from '../../../core/base/ids.ts';
+import type { ForwardedOperation } from '../../../wire/operation-messages.ts';
+import type { Dependencies } from './dependencies.ts';
+import { quorumsOf } from './operation-terms.ts';
+
+const NO_RECORD = new Uint8Array(0);
+
+/** What this node would answer a read with. Undefined unless it is a complete owner (C7). */
+export const ownHeaderOf = (
+  key: Key,
+  { self, ring, replica }: Dependencies,
+): Uint8Array | undefined => {
+  if (!ring.ownersOf(key).includes(self)) return undefined;
+  const answer = replica.answerOf(key, 'header');
+  return typeof answer === 'string' ? undefined : (answer.record ?? NO_RECORD);
+};
+
+/** Whether this node already holds what the read of `operation` would find. */
+export const isQuorumWith = (
+  sender: NodeId,
+  operation: ForwardedOperation,
+  dependencies: Dependencies,
+): boolean => {
+  const { key, header, scope } = operation;
+  if (header === undefined || scope === 'all') return false;
+  if (quorumsOf(operation, dependencies).r > 2) return false;
+  if (!dependencies.ring.ownersOf(key).includes(sender)) return false;
+  const own = ownHeaderOf(key, dependencies);
+  return own !== undefined && sameBytes(own, header);
+};

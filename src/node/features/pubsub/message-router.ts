@@ -1,0 +1,176 @@
+/** Takes messages to the subscribers at this node, and to the nodes that have others (RULES P3). */
+import type { NodeId, StartId } from '../../../core/base/ids.ts';
+import { BYTES_PER_STEP, ENTRY_STEPS, eachOf } from '../../../core/base/slices.ts';
+import type { Slices } from '../../../core/base/slices.ts';
+import type { Message } from '../../../core/base/topics.ts';
+import { Line } from '../../../core/collections/line.ts';
+import type { Clock } from '../../../ports/clock.ts';
+import type { Published } from '../../../wire/pubsub-messages.ts';
+import type { Phases } from '../../runtime/ring/phases.ts';
+import type { RingView } from '../../runtime/ring/ring-view.ts';
+import type { SiteRing } from '../../runtime/ring/rings.ts';
+import type { Turns } from '../../runtime/turns/turns.ts';
+import type { LinkBudgets } from './link-budgets.ts';
+import type { Mailboxes } from './mailboxes.ts';
+import type { Recipients } from './recipients.ts';
+import type { TopicEntry, TopicTable } from './topic-table.ts';
+
+export type MessageRouterDependencies = {
+  readonly self: NodeId;
+  readonly start: StartId;
+  readonly clock: Clock;
+  readonly ring: RingView;
+  readonly phases: Pick<Phases, 'of'>;
+  readonly recipients: Recipients;
+  readonly topics: TopicTable;
+  readonly mailboxes: Mailboxes;
+  readonly turns: Turns;
+};
+
+export type Route = {
+  readonly message: Message;
+  readonly entries: readonly TopicEntry[];
+  /** The other nodes that get the message, in all sites. */
+  readonly peers: readonly NodeId[];
+  /** In this site. */
+  readonly subscribers: number;
+};
+
+/** A message from a peer. `done` is called when it has been delivered. */
+type Arrival = {
+  readonly work: Slices<void>;
+  readonly done: (() => void)[];
+  before: Arrival | undefined;
+  after: Arrival | undefined;
+};
+
+/** What it costs to put a message into one mailbox. */
+const MAILBOX_STEPS = 10;
+/** The time in which all peers hear of a join, and announce their topics. */
+const JOIN_MS = 2000;
+/** No copy of a message is taken to be under way for so long. */
+const REMEMBER_MS = 600_000;
+
+export class MessageRouter {
+  deliveries = 0;
+  readonly #dependencies: MessageRouterDependencies;
+  readonly #budgets: LinkBudgets;
+  /** The number of the last message from each start of another node, in this period and the last. */
+  #heard = new Map<StartId, number>();
+  #heardBefore = new Map<StartId, number>();
+  readonly #arrivals = new Line<Arrival>();
+  #periodBeganMs = -Infinity;
+  #sequence = 0;
+  #unlistedAtMs = -Infinity;
+
+  constructor(dependencies: MessageRouterDependencies, budgets: LinkBudgets) {
+    this.#dependencies = dependencies;
+    this.#budgets = budgets;
+  }
+
+  /** Call on each tick of the failure detector. */
+  review(): void {
+    const { clock, ring } = this.#dependencies;
+    const nowMs = clock.monotonicMs();
+    if (!ring.isListed()) this.#unlistedAtMs = nowMs;
+    if (nowMs - this.#periodBeganMs < REMEMBER_MS) return;
+    this.#periodBeganMs = nowMs;
+    this.#heardBefore = this.#heard;
+    this.#heard = new Map();
+  }
+
+  *routeOf(message: Message): Slices<Route> {
+    const { self, clock, recipients, phases, topics } = this.#dependencies;
+    const entries = yield* topics.matching(message);
+    const knowsTopics =
+      phases.of(self) === 'ready' && clock.monotonicMs() - this.#unlistedAtMs > JOIN_MS;
+    const peers = new Set(knowsTopics ? undefined : recipients.inSite());
+    let subscribers = 0;
+    yield* eachOf(entries, (entry) => {
+      for (const peer of entry.peers.keys()) peers.add(peer);
+      subscribers += topics.countInSite(entry.kind, entry.name);
+    });
+    return { message, entries, peers: [...peers], subscribers };
+  }
+
+  /** Whether the links that a publisher waits for are open and have room: those within this site. */
+  hasRoom({ peers }: Route): boolean {
+    const { ring, recipients } = this.#dependencies;
+    const isAwaited = (peer: NodeId): boolean =>
+      recipients.isExpected(peer) ||
+      (!this.#budgets.hasRoom(peer) && recipients.healthOf(peer) === 'healthy');
+    return !peers.some((peer) => isAwaited(peer) && ring.otherSiteOf(peer) === undefined);
+  }
+
+  send({ message, entries, peers }: Route): void {
+    const { start, ring } = this.#dependencies;
+    const sequence = ++this.#sequence;
+    const published: Published = { type: 'pubsub.message', start, sequence, message, onward: [] };
+    for (const peer of peers) {
+      if (ring.otherSiteOf(peer) === undefined) this.#budgets.send(peer, published);
+    }
+    for (const site of ring.inForce.otherSites) {
+      const there = peers.filter((peer) => ring.otherSiteOf(peer) === site);
+      if (there.length === 0) continue;
+      const relay = this.#relayIn(site) ?? there[0]!;
+      this.#budgets.send(relay, { ...published, onward: there.filter((peer) => peer !== relay) });
+    }
+    this.#dependencies.turns.spend((peers.length * message.payload.length) / BYTES_PER_STEP);
+    this.#deliver(message, entries);
+  }
+
+  receive(published: Published): void {
+    const { start, sequence, message, onward } = published;
+    if (sequence <= (this.#heard.get(start) ?? this.#heardBefore.get(start) ?? 0)) return;
+    this.#heard.set(start, sequence);
+    for (const peer of onward) this.#budgets.send(peer, { ...published, onward: [] });
+    const work = this.#deliverToMatching(message);
+    this.#arrivals.add({ work, done: [], before: undefined, after: undefined });
+    if (this.#arrivals.size === 1) this.#deliverArrivals();
+  }
+
+  /** Calls `done` when the messages that have come from peers so far are in their mailboxes. */
+  afterArrivals(done: () => void): void {
+    const { last } = this.#arrivals;
+    if (last === undefined) done();
+    else last.done.push(done);
+  }
+
+  readonly #deliverArrivals = (): void => {
+    const { mailboxes, turns } = this.#dependencies;
+    for (let first = this.#arrivals.first; first !== undefined; first = this.#arrivals.first) {
+      if (mailboxes.holdBack(this.#deliverArrivals)) return;
+      const next = first.work.next();
+      if (next.done === true) {
+        this.#arrivals.delete(first);
+        for (const done of first.done) done();
+      } else turns.spend(next.value);
+    }
+  };
+
+  *#deliverToMatching(message: Message): Slices<void> {
+    this.#deliver(message, yield* this.#dependencies.topics.matching(message));
+  }
+
+  /** The nodes of this site begin their search at different members, which spreads the work. */
+  #relayIn({ members }: SiteRing): NodeId | undefined {
+    const { self, ring } = this.#dependencies;
+    const first = ring.nodesOfSite().indexOf(self);
+    for (let step = 0; step < members.length; step++) {
+      const { id } = members.at((first + step) % members.length)!;
+      if (ring.healthOf(id) !== 'down') return id;
+    }
+    return undefined;
+  }
+
+  /** It is not sliced: a node has few enough subscriptions, and each gets only a reference. */
+  #deliver(message: Message, entries: readonly TopicEntry[]): void {
+    const before = this.deliveries;
+    for (const topic of entries) {
+      const delivery = { topic, message, encoded: [], mailboxes: 0 };
+      this.deliveries += topic.subscribers.size;
+      for (const subscriber of topic.subscribers) subscriber.deliver(delivery);
+    }
+    this.#dependencies.turns.spend(ENTRY_STEPS + (this.deliveries - before) * MAILBOX_STEPS);
+  }
+}

@@ -1,0 +1,77 @@
+/**
+ * Lists the nodes that messages and announcements go to, and their health (RULES P2). Any node that
+ * serves clients may have subscribers. So these include nodes that the failure detector does not
+ * judge: leavers that own nothing any more, and removed nodes that may not know it yet.
+ */
+import type { NodeId } from '../../../core/base/ids.ts';
+import { healthOf } from '../../../core/ring/suspicion.ts';
+import type { Health } from '../../../core/ring/suspicion.ts';
+import type { NodeBasics } from '../../runtime/capability/capability.ts';
+import type { ClusterMap } from '../../cluster/membership/cluster-map.ts';
+import type { Peers } from '../../cluster/peers/peers.ts';
+import type { RingView } from '../../runtime/ring/ring-view.ts';
+
+export type RecipientsDependencies = Pick<NodeBasics, 'self' | 'clock' | 'config' | 'state'> & {
+  readonly map: Pick<ClusterMap, 'mayReturn' | 'isTooLate'>;
+  readonly peers: Pick<Peers, 'hasMet' | 'isInReach' | 'signsOf' | 'probe'>;
+  readonly ring: RingView;
+};
+
+export class Recipients {
+  readonly #dependencies: RecipientsDependencies;
+  /** This node was last seen starting or joining at this time. */
+  #joiningAtMs: number;
+
+  constructor(dependencies: RecipientsDependencies) {
+    this.#dependencies = dependencies;
+    this.#joiningAtMs = dependencies.clock.monotonicMs();
+  }
+
+  /** Returns the other nodes in all sites, whatever their health. */
+  all(): readonly NodeId[] {
+    const { self, ring } = this.#dependencies;
+    return [...new Set([...ring.nodes(), ...this.#departing()])].filter((node) => node !== self);
+  }
+
+  inSite(): readonly NodeId[] {
+    return this.all().filter((node) => this.#dependencies.ring.otherSiteOf(node) === undefined);
+  }
+
+  /**
+   * A node that the failure detector has not judged, such as a new member, is judged by its link.
+   */
+  healthOf(node: NodeId): Health {
+    const { config, map, peers, ring } = this.#dependencies;
+    if (ring.isJudged(node)) return ring.healthOf(node);
+    if (map.isTooLate(node) || ring.isSiteGoneOf(node)) return 'down';
+    return healthOf(peers.signsOf([node])[0]!, [], config.suspicion, undefined);
+  }
+
+  isDown(node: NodeId): boolean {
+    return this.healthOf(node) === 'down';
+  }
+
+  /** Returns whether `node` may look down only because this node is new and still dials it. */
+  isExpected(node: NodeId): boolean {
+    const { clock, config, peers, ring } = this.#dependencies;
+    if (peers.hasMet(node) || ring.isRemoved(node)) return false;
+    return clock.monotonicMs() - this.#joiningAtMs < config.redialMaxMs + config.detectorTickMs;
+  }
+
+  /** Call on each tick of the failure detector. */
+  review(): void {
+    const { clock, state } = this.#dependencies;
+    if (state() === 'joining') this.#joiningAtMs = clock.monotonicMs();
+  }
+
+  /** Pings departing nodes, since a frozen node is noticed only when it fails to answer. */
+  probeDeparting(): void {
+    const { peers, ring } = this.#dependencies;
+    for (const node of this.#departing()) if (!ring.isJudged(node)) peers.probe(node);
+  }
+
+  #departing(): readonly NodeId[] {
+    const { map, peers, ring } = this.#dependencies;
+    return [...ring.leavers(), ...map.mayReturn().filter((node) => peers.isInReach(node))];
+  }
+}

@@ -1,0 +1,72 @@
+/**
+ * Brings an anchor up to date when another owner tells of a record that the anchor does not
+ * (RULES W4). This only saves time: hints and anti-entropy would bring the record there, too.
+ */
+import { Deadline } from '../../../core/base/deadline.ts';
+import type { DeadlineClock } from '../../../core/base/deadline.ts';
+import type { Key, NodeId } from '../../../core/base/ids.ts';
+import { knob } from '../../../core/base/knobs.ts';
+import type { Timer } from '../../../ports/clock.ts';
+import type { NodeBasics } from '../../runtime/capability/capability.ts';
+import type { Router } from '../../requests/coordinator/router.ts';
+
+export type LagRepairDependencies = Pick<NodeBasics, 'clock' | 'config'> & {
+  readonly router: Pick<Router, 'repair'>;
+  readonly stalls: DeadlineClock;
+  /** The anchors of the watchers of `key`. */
+  readonly anchorsOf: (key: Key) => ReadonlySet<NodeId>;
+};
+
+/** By key, the last hash that each owner has told. */
+type Reports = Map<Key, Map<NodeId, bigint>>;
+
+/** In each period of `patienceMs`: the keys that are compared, and those that are repaired. */
+const KEYS_MAX = knob('watch.comparedKeys', 1024, [1, 3]);
+const REPAIRS_MAX = knob('watch.repairs', 16, [1]);
+
+export class LagRepair {
+  readonly #dependencies: LagRepairDependencies;
+  /** Keys first heard of in this period, and in the one before. */
+  #recent: Reports = new Map();
+  #due: Reports = new Map();
+  #timer: Timer | undefined;
+
+  constructor(dependencies: LagRepairDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  heard(owner: NodeId, key: Key, hash: bigint): void {
+    const hashes = this.#due.get(key) ?? this.#recent.get(key);
+    if (hashes !== undefined) hashes.set(owner, hash);
+    else if (this.#recent.size < KEYS_MAX.value) this.#recent.set(key, new Map([[owner, hash]]));
+    this.#timer ??= this.#later();
+  }
+
+  stop(): void {
+    if (this.#timer !== undefined) this.#dependencies.clock.clearTimeout(this.#timer);
+    this.#timer = undefined;
+    this.#recent.clear();
+    this.#due.clear();
+  }
+
+  #later(): Timer {
+    const { clock, config } = this.#dependencies;
+    return clock.setTimeout(() => this.#compare(), config.patienceMs);
+  }
+
+  #compare(): void {
+    const { config, router, stalls, anchorsOf } = this.#dependencies;
+    const due = [...this.#due];
+    this.#due = this.#recent;
+    this.#recent = new Map();
+    this.#timer = this.#due.size > 0 ? this.#later() : undefined;
+    const lagging = due.filter(([key, hashes]) =>
+      [...anchorsOf(key)].some((anchor) =>
+        [...hashes.values()].some((hash) => hash !== hashes.get(anchor)),
+      ),
+    );
+    for (const [key] of lagging.slice(0, REPAIRS_MAX.value)) {
+      router.repair(key, new Deadline(stalls, config.requestTimeoutMs), () => undefined);
+    }
+  }
+}

@@ -1,0 +1,94 @@
+/** What a watcher watches. A key and a group differ only in this. */
+import type { Key } from '../../../core/base/ids.ts';
+import { sortOf } from '../../../core/base/row-keys.ts';
+import { isInRange } from '../../../core/base/sort-range.ts';
+import type { SortRange } from '../../../core/base/sort-range.ts';
+import type { RecordOfKey, Sibling } from '../../../core/record/record.ts';
+import { STRONG_ACTOR } from '../../../core/strong/register.ts';
+import type { WatchGroupRequest, WatchRequest } from '../../../wire/client-messages.ts';
+import type { WatchRead } from '../../../wire/watch-messages.ts';
+import type { ReadRows } from './subscriptions.ts';
+import { topicOfGroup } from './topics.ts';
+
+export type Watched = {
+  readonly topic: Key;
+  /** The next read of the present state; undefined once all of it has been sent. */
+  readonly unlisted: WatchRead | undefined;
+  includes(key: Key): boolean;
+  /** Whether the reads of the present state have passed `key`. */
+  hasListed(key: Key): boolean;
+  /** The answer to `unlisted` has been sent. */
+  listed(answer: ReadRows): void;
+  /** Whether the client is to get this state of a row, of which it would be `shown` these values. */
+  isNews(record: RecordOfKey, shown: readonly Sibling[], isListing: boolean): boolean;
+};
+
+export const watchedBy = (request: WatchRequest | WatchGroupRequest): Watched =>
+  request.type === 'watch' ? new WatchedKey(request) : new WatchedGroup(request);
+
+/** The states of a strong key share one put id, so their versions tell them apart (S9). */
+const putsOf = (siblings: readonly Sibling[]): string =>
+  siblings.map(({ dot, putId }) => (dot.actor === STRONG_ACTOR ? dot.n : putId)).join();
+
+class WatchedKey implements Watched {
+  readonly topic: Key;
+  unlisted: WatchRead | undefined;
+  /** The put ids of the last state that was sent. */
+  #held: string | undefined;
+  #shown: string | undefined;
+
+  constructor({ key, r, strict, degraded, timeoutMs }: WatchRequest) {
+    this.topic = key;
+    this.unlisted = { type: 'get', key, r, strict, degraded, timeoutMs };
+  }
+
+  includes(key: Key): boolean {
+    return key === this.topic;
+  }
+
+  hasListed(): boolean {
+    return this.unlisted === undefined;
+  }
+
+  listed(): void {
+    this.unlisted = undefined;
+  }
+
+  isNews({ siblings }: RecordOfKey, shownSiblings: readonly Sibling[]): boolean {
+    const [held, shown] = [putsOf(siblings), putsOf(shownSiblings)];
+    // It is no news that a delete has been reaped.
+    const isSame = shown === this.#shown && (held === this.#held || held === '');
+    [this.#held, this.#shown] = [held, shown];
+    return !isSame;
+  }
+}
+
+/** It remembers no row, so a row whose record has changed is sent even if its values have not. */
+class WatchedGroup implements Watched {
+  readonly topic: Key;
+  unlisted: Extract<WatchRead, { type: 'page' }> | undefined;
+  readonly #range: SortRange;
+
+  constructor({ group, range, r, strict, degraded, timeoutMs }: WatchGroupRequest) {
+    const { from, to } = range;
+    this.topic = topicOfGroup(group);
+    this.#range = range;
+    this.unlisted = { type: 'page', group, from, to, r, strict, degraded, timeoutMs };
+  }
+
+  includes(key: Key): boolean {
+    return isInRange(this.#range, sortOf(key));
+  }
+
+  hasListed(key: Key): boolean {
+    return this.unlisted === undefined || sortOf(key) < this.unlisted.from;
+  }
+
+  listed({ next }: ReadRows): void {
+    this.unlisted = next === undefined ? undefined : { ...this.unlisted!, from: next };
+  }
+
+  isNews(_: RecordOfKey, shown: readonly Sibling[], isListing: boolean): boolean {
+    return !isListing || shown.length > 0;
+  }
+}

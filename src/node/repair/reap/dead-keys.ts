@@ -1,0 +1,79 @@
+/** Tells operators how fast deleted and expired keys pile up while reaping waits for a node (RULES A9). */
+import { ageText } from '../../../core/base/age-text.ts';
+import type { DeskParts } from '../../requests/background/desk-parts.ts';
+import type { ClusterMap } from '../../cluster/membership/cluster-map.ts';
+import type { ReapReport } from '../../runtime/telemetry/status.ts';
+
+type Dependencies = Pick<DeskParts, 'self' | 'clock' | 'config' | 'ring'> & {
+  readonly map: ClusterMap;
+  /** Why the last reap round that this node led came to nothing, if it did. */
+  readonly blockedBy: () => string | undefined;
+};
+
+type Count = { readonly keys: number; readonly atMs: number };
+
+const HOUR_MS = 3_600_000;
+
+/** Names the nodes without which no reap round can end, if any are known to be away. */
+export const absenceIn = ({
+  ring,
+  map,
+}: Pick<Dependencies, 'ring' | 'map'>): string | undefined => {
+  const [returning] = map.mayReturn();
+  if (returning !== undefined) return `${returning} was removed and may still return`;
+  const down = ring.nodes().filter((id) => ring.healthOf(id) === 'down' && !ring.isRemoved(id));
+  return down.length > 0 ? `no answer from ${down.join(', ')}` : undefined;
+};
+
+export class DeadKeys {
+  readonly #dependencies: Dependencies;
+  /** The counts of the last hour, and at least the last two. */
+  #counts: Count[] = [];
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** A count reads every partition that has changed, so there is none while reaping goes on. */
+  get isCounting(): boolean {
+    return this.#reason !== undefined;
+  }
+
+  /** Call after each sweep, with undefined if it did not count. */
+  counted(keys: number | undefined): void {
+    const atMs = this.#dependencies.clock.monotonicMs();
+    if (keys === undefined) this.#counts = [];
+    else this.#counts.push({ keys, atMs });
+    while (this.#counts.length > 2 && this.#counts[0]!.atMs < atMs - HOUR_MS) this.#counts.shift();
+  }
+
+  report(): ReapReport['deadKeys'] {
+    const [first, last] = [this.#counts[0], this.#counts.at(-1)];
+    if (first === undefined || last === undefined || !this.isCounting) return undefined;
+    const hours = (last.atMs - first.atMs) / HOUR_MS;
+    return {
+      count: last.keys,
+      perHour: hours > 0 ? Math.round((last.keys - first.keys) / hours) : 0,
+    };
+  }
+
+  note(): string | false {
+    const { self, config, map } = this.#dependencies;
+    const report = this.report();
+    if (report === undefined || report.perHour <= 0) return false;
+    const [returning] = map.mayReturn();
+    const remedy =
+      returning === undefined
+        ? 'bring every node back, or remove one that is lost for good with --gone'
+        : `keep room on the disks, or run \`coterie node remove ${returning} --gone\``;
+    return (
+      `reaping waits (${this.#reason}), and the ${report.count} deleted or expired keys on ${self} ` +
+      `grow by ${report.perHour} an hour: ${remedy}; without --gone, a removal blocks reaping for ` +
+      `${ageText(config.removedReturnMs)} (removedReturnMs)`
+    );
+  }
+
+  get #reason(): string | undefined {
+    return absenceIn(this.#dependencies) ?? this.#dependencies.blockedBy();
+  }
+}

@@ -1,0 +1,152 @@
+/** The ports of the expiry actor: when and how fast this node sweeps, and which keys it deletes. */
+import type { ExpiryPorts, ExpiryWork } from '../../../../actors/expiry.ts';
+import type { Key, NodeId, PartitionId } from '../../../core/base/ids.ts';
+import { removableSince } from '../../../core/datatypes/expired.ts';
+import type { RecordOfKey } from '../../../core/record/record.ts';
+import { STRONG_ACTOR } from '../../../core/strong/register.ts';
+import type { DeadKeys } from './dead-keys.ts';
+import type { ExpiredKeys, ExpiredKeysDependencies } from './expired-keys.ts';
+
+type Dependencies = ExpiredKeysDependencies & {
+  readonly keys: ExpiredKeys;
+  readonly deadKeys: DeadKeys;
+};
+
+type Sweep = {
+  readonly freedBefore: number;
+  /** The time of its reading steps and their rests, without that of batches. */
+  readMs: number;
+  next: ExpiryWork;
+  isThrough: boolean;
+};
+
+/** A sweep rests this many times as long as it has read, within limits. */
+const REST_FACTOR = 20;
+/** The same while room is short, after a sweep that freed nothing. */
+const FRUITLESS_REST_FACTOR = 4;
+/** Room is short if it would not last for this many times the growth since the last sweep. */
+const GROWTH_FACTOR = 4;
+/** A renewal that was written just before the expiry has this long to reach other nodes. */
+const GRACE_MS = 500;
+
+export class ExpiryService implements ExpiryPorts {
+  readonly #dependencies: Dependencies;
+  #sweep: Sweep | undefined;
+  #isHurried = false;
+  #hurriesFromMs = 0;
+  #tookMs = 0;
+  #stepBegunMs = 0;
+  #grownBefore = 0;
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Speeds up the present or next sweep if room is short, and returns whether it did. */
+  hurryIfShort(): boolean {
+    const { clock, store } = this.#dependencies;
+    const isShort = store.roomBytes <= GROWTH_FACTOR * (store.grownBytes - this.#grownBefore);
+    return (this.#isHurried ||= isShort && clock.monotonicMs() >= this.#hurriesFromMs);
+  }
+
+  /** The longer a sweep takes, the rarer it is, so that a large store is not read all the time. */
+  restMs(): number {
+    const { intervalMs, scanIntervalMs } = this.#dependencies.config.reap;
+    return Math.min(scanIntervalMs, Math.max(intervalMs, REST_FACTOR * this.#tookMs));
+  }
+
+  /** A hurried sweep may take half of the time, whatever clients need. */
+  paceMs(): number {
+    const { admission, clock } = this.#dependencies;
+    const restMs = admission.grant('reap');
+    return this.#isHurried ? Math.min(restMs, clock.monotonicMs() - this.#stepBegunMs) : restMs;
+  }
+
+  sweepOn(): ExpiryWork {
+    const { clocks, deadKeys, keys, store } = this.#dependencies;
+    const lastStepMs = this.#stepBegunMs;
+    this.#beginStep();
+    const sweep = (this.#sweep ??= this.#newSweep());
+    if (sweep.next === 'sweep') sweep.readMs += this.#stepBegunMs - lastStepMs;
+    if (!sweep.isThrough) {
+      const passedMs = clocks.passedMs();
+      const outcome = store.sweep.step({
+        passedMs,
+        countsDead: deadKeys.isCounting,
+        foundTyped: (key, partition, record) => this.#found(key, partition, record, passedMs),
+      });
+      sweep.isThrough = outcome === 'rest';
+    }
+    if (sweep.isThrough) sweep.next = keys.isEmpty ? 'none' : 'ask';
+    else sweep.next = keys.isFull ? 'ask' : 'sweep';
+    if (sweep.next === 'none') this.#end(sweep);
+    return sweep.next;
+  }
+
+  ask(whom: 'others' | 'owners'): readonly NodeId[] {
+    return this.#dependencies.keys.ask(whom);
+  }
+
+  removeSome(): ExpiryWork {
+    const { keys } = this.#dependencies;
+    this.#beginStep();
+    keys.removeSome();
+    return keys.isEmpty ? 'sweep' : 'remove';
+  }
+
+  /** Returns when the sweep is to look at the key again. */
+  #found(key: Key, partition: PartitionId, record: RecordOfKey, passedMs: number): number {
+    const { config, keys, store } = this.#dependencies;
+    // A strong key is deleted by a round of its acceptors (S4).
+    if (record.siblings.some(({ dot }) => dot.actor === STRONG_ACTOR)) return Infinity;
+    const source = store.segments.sourceOf(key);
+    const expiredAt = removableSince(record, passedMs, config.reap.expiredBytesMin, source);
+    if (expiredAt === undefined) return Infinity;
+    if (expiredAt + this.#delayMs(partition) <= passedMs)
+      keys.add(key, partition, record, expiredAt);
+    // Perhaps nobody has deleted the key by the next sweep.
+    return expiredAt;
+  }
+
+  /** Owners in reach take turns, since the first may lack the key or have room enough itself. */
+  #delayMs(partition: PartitionId): number {
+    const { self, config, ring } = this.#dependencies;
+    const rank = ring
+      .sites()
+      .toSorted((a, b) => (a.site.name < b.site.name ? -1 : 1))
+      .flatMap(({ table }) => table[partition] ?? [])
+      .filter((node) => ring.healthOf(node) !== 'down')
+      .indexOf(self);
+    if (rank < 0) return Infinity;
+    return GRACE_MS + rank * (this.#isHurried ? GRACE_MS : 2 * config.reap.scanIntervalMs);
+  }
+
+  #beginStep(): void {
+    const { admission, clock } = this.#dependencies;
+    admission.begin('reap');
+    this.#stepBegunMs = clock.monotonicMs();
+  }
+
+  #newSweep(): Sweep {
+    this.hurryIfShort();
+    this.#grownBefore = this.#dependencies.store.grownBytes;
+    return { freedBefore: this.#freed, readMs: 0, next: 'none', isThrough: false };
+  }
+
+  #end({ readMs, freedBefore }: Sweep): void {
+    const { clock, deadKeys, store } = this.#dependencies;
+    const nowMs = clock.monotonicMs();
+    this.#tookMs = readMs;
+    const isFruitless = this.#isHurried && this.#freed === freedBefore;
+    this.#hurriesFromMs = nowMs + (isFruitless ? FRUITLESS_REST_FACTOR * this.#tookMs : 0);
+    this.#isHurried = false;
+    this.#sweep = undefined;
+    deadKeys.counted(store.sweep.deadKeys);
+  }
+
+  /** The number of keys whose bytes this node has freed. */
+  get #freed(): number {
+    const { keys, store } = this.#dependencies;
+    return keys.removed + store.sweep.dropped;
+  }
+}

@@ -1,0 +1,62 @@
+/** Hands out and takes in the segments of large collections (RULES L4). */
+import { knob } from '../../../core/base/knobs.ts';
+import type { Capability, NodeBasics } from '../../runtime/capability/capability.ts';
+import { limitsWith } from '../../runtime/config/datatype-limits.ts';
+import type { ClusterFeatures } from '../../cluster/membership/cluster-features.ts';
+import type { RecordStore } from '../../storage/store/record-store.ts';
+import { counter, one, total } from '../../runtime/telemetry/metric-kinds.ts';
+import type { SegmentFetches } from './segment-fetches.ts';
+
+type Dependencies = Pick<NodeBasics, 'config'> & {
+  readonly features: Pick<ClusterFeatures, 'enabled'>;
+  readonly store: RecordStore;
+  readonly segmentFetches: SegmentFetches;
+};
+
+/** The size of an answer, in which other messages of the link wait. */
+const PIECE_BYTES_MAX = knob('segments.pieceBytes', 256 * 1024, [1, 200]);
+/** An answer holds about so many of the smallest segments, if that is less. */
+const PIECE_SEGMENTS = 16;
+
+export const segmentExchange = ({
+  config,
+  features,
+  store,
+  segmentFetches,
+}: Dependencies): Capability => ({
+  messages: {
+    'segments.ask': (_, { request, key, ids }, reply) => {
+      const bytesMax = Math.min(
+        PIECE_BYTES_MAX.value,
+        PIECE_SEGMENTS * config.collections.inlineBytesMax,
+      );
+      reply({ type: 'segments', request, key, segments: store.segments.read(key, ids, bytesMax) });
+    },
+    segments: (from, message) => segmentFetches.received(from, message),
+  },
+  on: { peerLost: (node) => segmentFetches.passOver(node) },
+  status: () => {
+    const { membersMax, valueBytesMax, large } = limitsWith(config, features.enabled);
+    return { collections: { membersMax, bytesMax: large?.bytesMax ?? valueBytesMax } };
+  },
+  metrics: () => [
+    counter(
+      'coterie_segment_fetches_total',
+      'Messages and reads that waited for segments of a large collection, by whether all came.',
+      (['complete', 'failed'] as const).map((outcome) => ({
+        labels: { outcome },
+        value: segmentFetches.counts[outcome],
+      })),
+    ),
+    total(
+      'coterie_segment_fetched_bytes_total',
+      'Bytes of segments that this node had to ask other nodes for.',
+      segmentFetches.counts.bytes,
+    ),
+    one(
+      'coterie_segment_cache_bytes',
+      'Memory taken by cached segments; it grows up to collections.cacheBytes.',
+      store.segments.cacheBytes,
+    ),
+  ],
+});

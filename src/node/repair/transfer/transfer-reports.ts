@@ -1,0 +1,188 @@
+/** What operators are told of partitions that move and nodes that leave. */
+import { ageText } from '../../../core/base/age-text.ts';
+import { partitionId } from '../../../core/base/ids.ts';
+import type { NodeId } from '../../../core/base/ids.ts';
+import { newcomersOf } from '../../../core/ring/registers.ts';
+import type { Metric } from '../../../ports/metric.ts';
+import type { Peers } from '../../cluster/peers/peers.ts';
+import type { Completeness } from '../../requests/replica/completeness.ts';
+import type { MovePause } from '../../runtime/ring/move-pause.ts';
+import type { RingView } from '../../runtime/ring/ring-view.ts';
+import { isMovingIn, siteLabel, versionIn } from '../../runtime/ring/rings.ts';
+import type { Ring, SiteRing } from '../../runtime/ring/rings.ts';
+import type { RecordStore } from '../../storage/store/record-store.ts';
+import { gauge, total } from '../../runtime/telemetry/metric-kinds.ts';
+import type { Awaited, Status } from '../../runtime/telemetry/status.ts';
+import type { StalledMoves } from './stalled-moves.ts';
+import type { TransferService } from './transfer-service.ts';
+
+type Sources = {
+  readonly self: NodeId;
+  readonly ring: RingView;
+  readonly peers: Pick<Peers, 'isInReach' | 'isRefused'>;
+  readonly store: Pick<RecordStore, 'hints'>;
+  readonly completeness: Pick<Completeness, 'missing' | 'refillingPeers'>;
+  readonly movePause: MovePause;
+  readonly transfers: Pick<TransferService, 'departing' | 'given' | 'sent'>;
+  readonly stalledMoves: StalledMoves;
+};
+
+type Move = {
+  /** Absent in a cluster of one site. */
+  readonly site?: string;
+  readonly partition: number;
+  readonly version: number;
+  /** Owners now, those of them who will go, and those who are still filling themselves. */
+  readonly owners: readonly NodeId[];
+  readonly leaving: readonly NodeId[];
+  readonly arriving: readonly NodeId[];
+};
+
+/** The answer to `transfers.status`: the moves of the whole cluster, and this node's part in them. */
+export type TransferStatus = {
+  readonly node: NodeId;
+  /** In all sites, this node's first. */
+  readonly moving: readonly Move[];
+  /** Nodes on their way out, which may still hand over what they hold when no partition moves. */
+  readonly leavers: readonly NodeId[];
+  /** Nodes that are filling partitions, as far as this one knows: ask each for `streams.status`. */
+  readonly receivers: readonly NodeId[];
+  /** Partitions this node fills itself for, and such it keeps something of for others. */
+  readonly filling: number;
+  readonly departing: number;
+  /** Records given away since the start. */
+  readonly given: number;
+  /** Of them such that an owner lacked, counted for each owner, and their bytes. */
+  readonly sent: { readonly records: number; readonly bytes: number };
+  readonly paused: boolean;
+  /** Nodes that are down and hold up moves in this node's site. */
+  readonly waitsFor: readonly Awaited[];
+};
+
+export const transferStatusOf = (sources: Sources): TransferStatus => {
+  const { self, ring, movePause, transfers, stalledMoves } = sources;
+  const moving = ring.sites().flatMap((site) => movesIn(ring.inForce, site));
+  return {
+    node: self,
+    moving,
+    leavers: ring.leavers(),
+    receivers: receiversOf(sources, moving),
+    filling: ring.arriving().length,
+    departing: transfers.departing().length,
+    given: transfers.given,
+    sent: transfers.sent,
+    paused: movePause.isPaused,
+    waitsFor: stalledMoves.awaited(),
+  };
+};
+
+const movesIn = (ring: Ring, site: SiteRing): readonly Move[] =>
+  site.table.flatMap((owners, index) => {
+    const partition = partitionId(index);
+    if (!isMovingIn(site, partition)) return [];
+    const target = site.target[partition] ?? [];
+    return {
+      ...siteLabel(ring, site),
+      partition,
+      version: versionIn(site, partition),
+      owners,
+      leaving: owners.filter((node) => !target.includes(node)),
+      arriving: newcomersOf(owners, target),
+    };
+  });
+
+const receiversOf = (
+  { self, ring, completeness }: Sources,
+  moving: readonly Move[],
+): readonly NodeId[] => {
+  const nodes = new Set([
+    ...moving.flatMap(({ arriving }) => arriving),
+    ...completeness.refillingPeers(),
+    ...(completeness.missing().length > 0 ? [self] : []),
+  ]);
+  return [...nodes].filter((node) => ring.healthOf(node) !== 'down').toSorted();
+};
+
+export const transferSummary = (sources: Sources): Status['transfers'] => {
+  const { ring, movePause, transfers, stalledMoves } = sources;
+  return {
+    arriving: ring.arriving().length,
+    departing: transfers.departing().length,
+    moving: ring.moving().length,
+    recordsGiven: transfers.given,
+    paused: movePause.isPaused,
+    waitsFor: stalledMoves.awaited(),
+  };
+};
+
+export const transferMetrics = ({ ring, transfers }: Sources): readonly Metric[] => [
+  gauge(
+    'coterie_partitions_moving',
+    'Partitions that this node is receiving (arriving), holds without owning them (departing), or that move anywhere in the cluster.',
+    [
+      { labels: { part: 'arriving' }, value: ring.arriving().length },
+      { labels: { part: 'departing' }, value: transfers.departing().length },
+      { labels: { part: 'anywhere' }, value: ring.moving().length },
+    ],
+  ),
+  total(
+    'coterie_transferred_records_total',
+    'Records handed to their owners and deleted here.',
+    transfers.given,
+  ),
+];
+
+export const transferNotes = (sources: Sources): readonly (string | false)[] => {
+  const { self, ring, peers, movePause, stalledMoves } = sources;
+  const moving = ring.moving().length;
+  return [
+    moving > 0 && `${moving} partitions are still moving`,
+    movePause.isPaused && `${self} has paused its moves: go on with \`coterie transfers resume\``,
+    ...leaverNotes(sources),
+    ...stalledMoves.awaited().map((awaited) => waitNote(awaited, peers)),
+    ring.inForce.retired.includes(self) && ownDepartureNote(sources),
+  ];
+};
+
+/** A leaver owns its partitions until others can answer for them, and then gives away what it holds. */
+const leaverNotes = ({ self, ring, peers }: Sources): readonly string[] => {
+  const down = ring.inForce.members.flatMap(({ id }) => (ring.healthOf(id) === 'down' ? [id] : []));
+  const until = down.length === 0 ? '' : `, perhaps until ${down.join(', ')} is back or removed`;
+  return ring
+    .leavers()
+    .filter((node) => node !== self)
+    .map((node) => {
+      const owned = ring.partitionsOf(node);
+      if (!peers.isInReach(node)) {
+        return `${node} was leaving and cannot be reached, it may hold something: ${adviceOn(node, peers)}`;
+      }
+      return owned > 0
+        ? `${node} is leaving: it serves on until others answer for its ${owned} partitions`
+        : `${node} is leaving: it owns nothing any more, and hands over what it holds${until}`;
+    });
+};
+
+/** A node that only restarts is back by then, so nobody is told earlier to remove it. */
+const RESTART_MS = 10_000;
+
+const waitNote = ({ node, partitions, downForMs }: Awaited, peers: Sources['peers']): string => {
+  const waiting = `${partitions} partitions wait for ${node}, down for ${ageText(downForMs)}`;
+  const mayBeRestarting = downForMs < RESTART_MS && !peers.isRefused(node);
+  return mayBeRestarting ? waiting : `${waiting}: ${adviceOn(node, peers)}`;
+};
+
+const adviceOn = (node: NodeId, peers: Sources['peers']): string =>
+  peers.isRefused(node)
+    ? 'its address answers, but the link is refused: correct the certificate or the secret'
+    : `start it again or, if it is dead for good, \`coterie node remove ${node}\`: what only it holds is lost then`;
+
+const ownDepartureNote = ({ self, ring, store, transfers }: Sources): string => {
+  if (ring.hasLeft(self)) {
+    return `${self} has left and holds nothing any more: stop it, and delete its directory`;
+  }
+  const left = ring.partitionsOf(self) + transfers.departing().length;
+  if (left + store.hints.total > 0) {
+    return `${self} is a member no more: it still hands over ${left} partitions and ${store.hints.total} hints`;
+  }
+  return `${self} is a member no more and has handed over everything: it is about to say so`;
+};

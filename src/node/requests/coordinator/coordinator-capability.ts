@@ -1,0 +1,95 @@
+/** Runs one coordinator for each request. Replies to gets and puts come straight from the dispatcher. */
+import { Deadline } from '../../../core/base/deadline.ts';
+import type { DeadlineClock } from '../../../core/base/deadline.ts';
+import { handling } from '../../runtime/capability/capability.ts';
+import type { Capability, NodeBasics } from '../../runtime/capability/capability.ts';
+import { roleOn } from '../../runtime/capability/client-requests.ts';
+import { one, total } from '../../runtime/telemetry/metric-kinds.ts';
+import type { CoordinatorPorts } from './coordinator-ports.ts';
+import type { ReadRepairs } from './read-repairs.ts';
+import { recordRequests } from './record-requests.ts';
+import type { RecordRequestsDependencies } from './record-requests.ts';
+import { siteRefusal, stateRefusal } from './refusals.ts';
+import { Scans, featureOfScan } from './scans.ts';
+import type { ScansParts } from './scans.ts';
+
+type Dependencies = Pick<NodeBasics, 'state' | 'takesPart'> &
+  RecordRequestsDependencies &
+  Omit<ScansParts, 'readingModeOf'> & {
+    readonly coordinators: CoordinatorPorts;
+    readonly readRepairs: ReadRepairs;
+    readonly stalls: DeadlineClock;
+  };
+
+export const coordinator = (dependencies: Dependencies): Capability => {
+  const { state, takesPart, ring, router, nursery, coordinators, readRepairs, ranges, stalls } =
+    dependencies;
+  const scans = new Scans({ ...dependencies, readingModeOf: (key) => router.readingModeOf(key) });
+  return {
+    requests: {
+      ...recordRequests(dependencies),
+      scan: {
+        needs: () => roleOn('read'),
+        feature: featureOfScan,
+        handle: (scan, answer, { leftMs }) => scans.scan(scan, leftMs, answer),
+      },
+    },
+    messages: {
+      forward: (_, { request, put, scope, beginByMs }, reply) => {
+        const refusal = stateRefusal(state()) ?? siteRefusal(ring);
+        if (refusal !== undefined) return reply({ type: 'forwarded', request, reply: refusal });
+        const deadline = Deadline.ofMessage(stalls, { timeoutMs: put.timeoutMs, beginByMs });
+        router.forwarded({ scope, ...put }, deadline, (result) =>
+          reply({ type: 'forwarded', request, reply: result }),
+        );
+      },
+      late: (node, { request }) => nursery.deliver(request, { type: 'write.late', node }),
+      forwarded: (from, { request, reply }) => coordinators.forwardReplied(from, request, reply),
+      ...handling(['list', 'listed'], (from, message, reply) => {
+        if (takesPart()) scans.receive(from, message, reply);
+      }),
+      'rows.ask': (_, question, reply) => {
+        if (takesPart()) ranges.asked(question, reply);
+      },
+      rows: (from, answer) => ranges.answered(from, answer),
+    },
+    on: { peerLost: (node) => nursery.deliverToAll({ type: 'replica.lost', node }) },
+    status: () => ({ coordinators: nursery.alive, readRepairs: readRepairs.report() }),
+    metrics: () => {
+      const { sent, skipped } = readRepairs.report();
+      return [
+        one(
+          'coterie_coordinators',
+          'Requests that this node coordinates, including answered ones that still wait for replicas.',
+          nursery.alive,
+        ),
+        one('coterie_requests_waiting', 'Requests that are not answered yet.', router.waiting),
+        one(
+          'coterie_requests_waiting_limit',
+          'How many requests may wait before more are refused as OVERLOADED; it falls while the event loop is late.',
+          router.room,
+        ),
+        total(
+          'coterie_batches_total',
+          'Batches in which requests for a hot key shared a read or a replication.',
+          router.batchCounts.batches,
+        ),
+        total(
+          'coterie_batched_requests_total',
+          'Gets and puts that shared a read or a replication in a batch.',
+          router.batchCounts.requests,
+        ),
+        total(
+          'coterie_read_repairs_total',
+          'Records sent to replicas that a read found out of date.',
+          sent,
+        ),
+        total(
+          'coterie_read_repairs_skipped_total',
+          'Read repairs left to anti-entropy because there were too many.',
+          skipped,
+        ),
+      ];
+    },
+  };
+};

@@ -1,0 +1,45 @@
+/**
+ * Decides whether a request that another node has forwarded is taken: only before its begin-by time
+ * (RULES A17), and only once, so that one which was refused stays refused.
+ */
+import type { NodeId } from '../../../core/base/ids.ts';
+import { LastSeen } from '../../../core/collections/last-seen.ts';
+import type { Late, RequestId } from '../../../wire/peer-messages.ts';
+import type { Deadlines } from '../../cluster/peers/deadlines.ts';
+
+type Forwarded = {
+  readonly request: RequestId;
+  /** Counts up if one request may be taken several times. */
+  readonly submission?: number;
+  readonly beginByMs?: number | undefined;
+};
+
+/** A duplicate arrives soon after its original, so this many are enough. */
+const TAKEN_MAX = 8192;
+/** Above the number of times that one request is submitted within the longest timeout. */
+const SUBMISSIONS_MAX = 2 ** 18;
+
+const numberOf = ({ request, submission = 0 }: Forwarded): number =>
+  submission === 0 ? request : -(request * SUBMISSIONS_MAX + submission);
+
+export class ForwardedRequests {
+  readonly #deadlines: Deadlines;
+  readonly #taken = new LastSeen<NodeId>(TAKEN_MAX);
+
+  constructor(deadlines: Deadlines) {
+    this.#deadlines = deadlines;
+  }
+
+  take(from: NodeId, message: Forwarded, reply: (late: Late) => void): boolean {
+    if (this.#taken.seen(from, numberOf(message))) return false;
+    if (!this.#deadlines.hasPassed(message.beginByMs)) return true;
+    reply(this.giveBack(from, message));
+    return false;
+  }
+
+  /** For a request that could not begin in time. Returns the message that has it sent again. */
+  giveBack(from: NodeId, message: Forwarded): Late {
+    this.#taken.forget(from, numberOf(message));
+    return { type: 'late', request: message.request, clockMs: this.#deadlines.nowMs() };
+  }
+}

@@ -1,0 +1,526 @@
+/**
+ * Routes each client request: checks for room, validates, finds the preference list, then starts a
+ * coordinator here or forwards the put to an owner of the key (paper §§ 4.5, 4.6, 6.4). A request
+ * that cannot succeed gets no coordinator.
+ *
+ *   put ─▶ room? ─▶ valid? ─▶ enough reachable? ─▶ owner here ─────────▶ put coordinator
+ *                                               └▶ owner elsewhere ─────▶ forward
+ *   get ─▶ room? ─▶ valid? ─▶ enough reachable? ─▶ get coordinator, owner or not
+ *
+ * Requests for a hot key share their coordinators (`batches.ts`). Those for all sites go on to the
+ * other sites once this one has answered (`../../features/sites`).
+ */
+import type { GetInput, GetPorts, GetReply } from '../../../../actors/get.ts';
+import { getMachine } from '../../../../actors/get.ts';
+import { forwardMachine } from '../../../../actors/forward.ts';
+import type { ForwardInput } from '../../../../actors/forward.ts';
+import { putMachine } from '../../../../actors/put.ts';
+import type { PutInput } from '../../../../actors/put.ts';
+import type { Deadline } from '../../../core/base/deadline.ts';
+import type { Key, NodeId, PartitionId } from '../../../core/base/ids.ts';
+import { knob } from '../../../core/base/knobs.ts';
+import { turnAt } from '../../../core/quorum/preference.ts';
+import { startWrite } from '../../../core/quorum/quorum.ts';
+import { startRead } from '../../../core/quorum/read-tally.ts';
+import type { Degradable } from '../../../core/quorum/read-tally.ts';
+import { EMPTY_RECORD } from '../../../core/record/record.ts';
+import type { RecordOfKey } from '../../../core/record/record.ts';
+import type { Clock } from '../../../ports/clock.ts';
+import type { Trace } from '../../../ports/trace.ts';
+import type {
+  FailedReply,
+  PutCommand,
+  PutReply,
+  RequestId,
+  Round,
+} from '../../../wire/peer-messages.ts';
+import type { AdmissionDesk } from '../background/admission-desk.ts';
+import type { Config } from '../../runtime/config/config.ts';
+import type { RingView } from '../../runtime/ring/ring-view.ts';
+import type { RecordStore } from '../../storage/store/record-store.ts';
+import type { ReapRounds } from '../replica/reap-rounds.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { Stages } from '../../runtime/turns/stages.ts';
+import { Batches, mayShare } from './batches.ts';
+import type {
+  BatchCounts,
+  GetCommand,
+  Members,
+  Replication,
+  SharedCoordinators,
+} from './batches.ts';
+import type { CoordinatorPorts } from './coordinator-ports.ts';
+import { Crowds } from './crowds.ts';
+import type { Nursery } from './nursery.ts';
+import { defaultsOf, resolved, writeQuorums } from './prefix-defaults.ts';
+import type {
+  ClientPut,
+  KeyDefaults,
+  PrefixDefaults,
+  ResolvedPut,
+  WriteTerms,
+} from './prefix-defaults.ts';
+import {
+  expiryRefusal,
+  failed,
+  overloaded,
+  quorumRefusal,
+  reachRefusal,
+  valueRefusal,
+} from './refusals.ts';
+import { Throttle } from './throttle.ts';
+
+type HearPut = (reply: PutReply) => void;
+type HearGet = (reply: GetReply) => void;
+
+/** Takes a request with `scope: 'all'` on to the other sites (RULES E3). */
+export type OtherSites = {
+  refusalOf(request: Pick<GetCommand, 'key' | 'scope'>): FailedReply | undefined;
+  afterPut(put: WriteTerms, deadline: Deadline, reply: HearPut): HearPut;
+  afterGet(get: GetCommand, deadline: Deadline, reply: HearGet): HearGet;
+};
+
+export type RouterParts = {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly trace: Trace;
+  readonly config: Config;
+  readonly ring: RingView;
+  readonly replica: Replica;
+  readonly store: Pick<RecordStore, 'refusalOf'>;
+  readonly rounds: Pick<ReapRounds, 'lower'>;
+  readonly sites: OtherSites;
+  readonly nursery: Nursery;
+  readonly stages: Stages;
+  readonly ports: CoordinatorPorts;
+  readonly admission: AdmissionDesk;
+  readonly prefixDefaults: PrefixDefaults;
+  readonly busyMs: (() => number) | undefined;
+};
+
+/** `numbered` is called once the request has its number, before its coordinator starts. */
+type ReplicateOptions = {
+  readonly members?: Members;
+  readonly numbered?: (request: RequestId) => void;
+};
+
+export class Router {
+  /** So many rounds wait for the stage `apply`, and have no get that would count for them. */
+  roundsWithoutRead = 0;
+  readonly #parts: RouterParts;
+  readonly #throttle: Throttle;
+  readonly #getPorts: GetPorts;
+  readonly #roundPorts: GetPorts;
+  /** Starts the coordinators of requests that are checked and counted already. */
+  readonly shared: SharedCoordinators;
+  readonly #batches: Batches;
+  readonly #crowds = new Crowds();
+  /** Those of them that are in batches. */
+  readonly #batched = new Crowds();
+  /** The most puts that waited here at once, in this turn and in the one before. */
+  #together = { turn: 0, most: 0, mostBefore: 0 };
+
+  constructor(parts: RouterParts) {
+    this.#parts = parts;
+    const { clock, config, nursery, busyMs } = parts;
+    const [waiting, begun] = [() => this.waiting, () => nursery.upcoming];
+    this.#throttle = new Throttle({ clock, config, waiting, begun, busyMs });
+    this.#getPorts = {
+      ...parts.ports.get,
+      checkHealth: (request, node) => {
+        if (parts.ring.healthOf(node) !== 'down') return;
+        nursery.deliver(request, { type: 'replica.lost', node });
+      },
+    };
+    this.#roundPorts = { ...this.#getPorts, read: parts.ports.readForRound };
+    this.shared = {
+      read: (get, deadline, members, reply) => this.#read(get, deadline, reply, members),
+      readAhead: (put, members, then) => {
+        if (!this.#looksFirst(put)) return then(EMPTY_RECORD);
+        this.#read(lookOf(put), lookDeadlineOf(put), (answer) => then(knownFrom(answer)), members);
+      },
+      replicate: (write, members, reply) => this.#replicate(write, reply, { members }),
+    };
+    this.#batches = new Batches(parts, this.shared);
+  }
+
+  put(put: ClientPut, deadline: Deadline, reply: HearPut): void {
+    // First of all: a node that refuses many requests has no time to look at each.
+    const overload = this.overload(put.key);
+    if (overload !== undefined) return this.#refuse('put', put.key, overload, reply);
+    this.#route(put, deadline, defaultsOf(this.#parts.prefixDefaults, put.key), 'client', reply);
+  }
+
+  /**
+   * A put that another node forwarded, with its defaults filled in there, except quorums: the two
+   * may see different owners. It is not forwarded again.
+   */
+  forwarded(put: PutCommand, deadline: Deadline, reply: HearPut): void {
+    const overload = this.overload(put.key);
+    if (overload !== undefined) return this.#refuse('put', put.key, overload, reply);
+    const { ttlMs: _, ...defaults } = defaultsOf(this.#parts.prefixDefaults, put.key);
+    this.#route(put, deadline, defaults, 'node', reply);
+  }
+
+  /** Replicates in this site a put that another site has minted in `round`, and that is buffered here. */
+  replicate(asked: Omit<Replication, 'w' | 'dw'> & WriteTerms, round: Round, reply: HearPut): void {
+    const { config, ring, prefixDefaults, rounds } = this.#parts;
+    const overload = this.overload(asked.key);
+    if (overload !== undefined) return reply(overload);
+    const n = ring.ownersOf(asked.key).length;
+    const usual = {
+      w: config.defaultW,
+      dw: config.defaultDw,
+      ...defaultsOf(prefixDefaults, asked.key),
+    };
+    const write = { ...asked, ...writeQuorums(asked, usual, n) };
+    const refusal = quorumRefusal(write, n, false);
+    if (refusal !== undefined) return reply(refusal);
+    const numbered = (): void => rounds.lower(round);
+    this.#replicate(write, this.#counted('write', write.key, reply), { numbered });
+  }
+
+  /** Requests of clients that are not answered yet. */
+  get waiting(): number {
+    const { nursery, ports } = this.#parts;
+    // Once the node has stopped nobody is left to answer.
+    if (nursery.alive === 0) return 0;
+    return ports.putReplies.size + ports.getReplies.size + this.roundsWithoutRead;
+  }
+
+  get batchCounts(): BatchCounts {
+    return this.#batches.counts;
+  }
+
+  /** How many requests may wait now. */
+  get room(): number {
+    return this.#throttle.room;
+  }
+
+  /** Why a request for `key` cannot be taken now, if so. */
+  overload(key: Key): FailedReply | undefined {
+    const { nursery } = this.#parts;
+    if (nursery.isFull) return overloaded(nursery.alive);
+    const { fingerprint } = this.#parts.ring.placeOf(key);
+    return this.#throttle.refusal(this.#crowds.of(fingerprint), this.#batched.of(fingerprint));
+  }
+
+  #isHot(key: Key): boolean {
+    return this.#crowds.of(this.#parts.ring.placeOf(key).fingerprint) >= HOT_FROM.value;
+  }
+
+  /** Tells the inspector as well, which otherwise only hears of requests that have a coordinator. */
+  #refuse(
+    machine: 'get' | 'put',
+    key: Key,
+    refusal: FailedReply,
+    reply: (reply: FailedReply) => void,
+  ): void {
+    this.#parts.nursery.refused(machine, key, refusal);
+    reply(refusal);
+  }
+
+  /** Counts the request among those for its key, and times it for admission. */
+  #counted<T>(kind: 'read' | 'write', key: Key, reply: (result: T) => void): (result: T) => void {
+    const { admission, ring } = this.#parts;
+    return admission.timed(kind, this.#crowds.joined(ring.placeOf(key).fingerprint, reply));
+  }
+
+  #countedInBatch<T>(
+    kind: 'read' | 'write',
+    key: Key,
+    reply: (result: T) => void,
+  ): (result: T) => void {
+    return this.#counted(
+      kind,
+      key,
+      this.#batched.joined(this.#parts.ring.placeOf(key).fingerprint, reply),
+    );
+  }
+
+  /** How a get that names no mode shows concurrent writes of `key`. */
+  readingModeOf(key: Key): PutCommand['mode'] {
+    return defaultsOf(this.#parts.prefixDefaults, key).mode ?? 'causal';
+  }
+
+  #route(
+    asked: ClientPut,
+    deadline: Deadline,
+    defaults: KeyDefaults,
+    from: 'client' | 'node',
+    reply: HearPut,
+  ): void {
+    const { self, config, ring, nursery, sites, store } = this.#parts;
+    const { partition } = ring.placeOf(asked.key);
+    const owners = ring.ownersIn(partition);
+    const usual = { w: config.defaultW, dw: config.defaultDw, ...defaults };
+    const put = resolved(asked, usual, owners.length, deadline);
+    const { w, dw } = put;
+    const reachable = ring.readersIn(partition, put.strict ? 'owners' : 'anyone');
+    const refusal =
+      valueRefusal(put, config.valueBytesMax) ??
+      expiryRefusal(put) ??
+      quorumRefusal({ w, dw }, owners.length, put.strict) ??
+      reachRefusal(owners, reachable, Math.max(w, dw)) ??
+      sites.refusalOf(put);
+    if (refusal !== undefined) return this.#refuse('put', put.key, refusal, reply);
+
+    // A node that takes no writes now, its disk being full, say, leaves them to the others.
+    const full = store.refusalOf(put.value === 'tombstone' ? 'delete' : 'put');
+    if (full !== undefined) {
+      const others = reachable.filter((node) => node !== self).length;
+      if (from === 'node' || others < Math.max(w, dw))
+        return this.#refuse('put', put.key, failed(full.code, full.message), reply);
+    }
+    const mayForward = from === 'client' && (full !== undefined || !owners.includes(self));
+    const others = full === undefined || put.strict ? 'owners' : 'anyone';
+    const coordinators = mayForward ? this.#coordinatorsOf(put, others) : [];
+    const replyOfSite = sites.afterPut(asked, deadline, reply);
+    if (coordinators.length === 0) return this.#begin(put, replyOfSite);
+    const handed = { ...put, w: asked.w, dw: asked.dw, timeoutMs: deadline.leftMs };
+    this.#forward(handed, coordinators, (answer) => {
+      const isFull = answer.type === 'failed' && answer.code === 'INSUFFICIENT_STORAGE';
+      // The disks of all owners within reach are full, and this one is not.
+      const standsIn = isFull && full === undefined && !put.strict && deadline.mayBegin;
+      if (standsIn && !nursery.isFull) this.#begin(put, replyOfSite);
+      else reply(answer);
+    });
+  }
+
+  /** Coordinates a put here, after a read if it depends on the present value. */
+  #begin(put: ResolvedPut, reply: HearPut): void {
+    const { nursery } = this.#parts;
+    if (mayShare(put) && this.#isHot(put.key)) {
+      return this.#batches.put(put, this.#countedInBatch('write', put.key, reply));
+    }
+    if (!this.#looksFirst(put)) return this.#coordinate(put, EMPTY_RECORD, reply);
+    this.#getAlone(lookOf(put), lookDeadlineOf(put), (answer) => {
+      if (answer.type === 'failed' && put.onlyIf !== undefined) reply(answer);
+      // The nursery may have filled up meanwhile; nothing is written yet.
+      else if (nursery.isFull) this.#refuse('put', put.key, overloaded(nursery.alive), reply);
+      else this.#coordinate(put, knownFrom(answer), reply);
+    });
+  }
+
+  #forward(put: PutCommand, coordinators: readonly NodeId[], reply: HearPut): void {
+    const { config, ports } = this.#parts;
+    const patienceMs = Math.max(config.patienceMs, put.timeoutMs / 4);
+    ports.putReplies.start({
+      logic: forwardMachine,
+      inputOf: (request): ForwardInput => ({
+        request,
+        put,
+        coordinators,
+        ports: ports.forward,
+        patienceMs,
+      }),
+      hear: this.#counted('write', put.key, reply),
+      outcome: 'unknown',
+    });
+  }
+
+  #coordinate(put: ResolvedPut, known: RecordOfKey, reply: HearPut): void {
+    const { ports } = this.#parts;
+    const more =
+      known === EMPTY_RECORD
+        ? ALONE
+        : { numbered: (request: RequestId) => ports.know(request, known) };
+    this.#replicate(put, this.#counted('write', put.key, reply), more);
+  }
+
+  /** Starts the coordinator of one write, or of the batch of `members`. */
+  #replicate(
+    put: ResolvedPut | Replication,
+    hear: HearPut,
+    { members, numbered }: ReplicateOptions,
+  ): void {
+    const { self, config, ring, ports } = this.#parts;
+    const { partition } = ring.placeOf(put.key);
+    // C2: acks count under this register only, and must include W of the owners after its next step.
+    const strictly = put.strict
+      ? {
+          next: ring.nextOwnersOf(partition),
+          nextW: this.#isToAll(put) ? Infinity : put.w,
+          register: ring.versionOf(partition),
+        }
+      : undefined;
+    const inputOf = (request: RequestId): PutInput => {
+      numbered?.(request);
+      return {
+        request,
+        self,
+        put,
+        batchOf: members?.length,
+        tally: startWrite(ring.writePlanIn(partition, this.#turnOfPut()), put, strictly),
+        ports: ports.put,
+        timeoutMs: put.deadline.leftMs,
+        patienceMs: config.patienceMs,
+        lingerMs: config.lingerMs,
+      };
+    };
+    const whenFull = 'minted' in put ? unreplicated : undefined;
+    ports.putReplies.start({
+      logic: putMachine,
+      members,
+      // A put without a dot starts at once, so that it gets one under the ring of its plan (C2).
+      stages: 'minted' in put ? REPLICATION_STAGES : undefined,
+      inputOf,
+      hear,
+      outcome: 'unknown',
+      whenFull,
+    });
+  }
+
+  /** C2: whether R is 1 because W is N, and W is less here only because owners are still too few. */
+  #isToAll({ key, w }: ResolvedPut | Replication): boolean {
+    const { config, prefixDefaults, ring } = this.#parts;
+    const usualW = defaultsOf(prefixDefaults, key).w ?? config.defaultW;
+    return usualW >= ring.inForce.n && w >= ring.ownersOf(key).length;
+  }
+
+  /** Undefined for a lone writer: there is no commit to share, and our own disk is nearest. */
+  #turnOfPut(): number | undefined {
+    const { clock, ports } = this.#parts;
+    const turn = turnAt(clock.wallMs());
+    if (turn !== this.#together.turn) {
+      this.#together = { turn, most: 0, mostBefore: this.#together.most };
+    }
+    const together = this.#together;
+    together.most = Math.max(together.most, ports.putReplies.size);
+    return Math.max(together.most, together.mostBefore) > 1 ? turn : undefined;
+  }
+
+  /**
+   * A11, A12: a put that depends on the present value reads R replicas first. Last-write-wins goes
+   * on if that fails; a conditional put is refused.
+   */
+  #looksFirst({ key, mode, onlyIf, scope }: PutCommand): boolean {
+    if (mode !== 'last-write-wins' && onlyIf === undefined) return false;
+    if (scope === 'all') return true;
+    const owners = this.#parts.ring.ownersOf(key);
+    return owners.length !== 1 || owners[0] !== this.#parts.self;
+  }
+
+  get(get: GetCommand, deadline: Deadline, reply: HearGet): void {
+    const overload = this.overload(get.key);
+    if (overload !== undefined) return this.#refuse('get', get.key, overload, reply);
+    const isBatched = get.scope !== 'all' && this.#isHot(get.key);
+    if (isBatched) this.#batches.get(get, deadline, this.#countedInBatch('read', get.key, reply));
+    else this.#read(get, deadline, reply);
+  }
+
+  #getAlone(get: GetCommand, deadline: Deadline, reply: HearGet): void {
+    const overload = this.overload(get.key);
+    if (overload !== undefined) return this.#refuse('get', get.key, overload, reply);
+    this.#read(get, deadline, reply);
+  }
+
+  /** Starts the coordinator of one get, or of a read for `members`, which are counted already. */
+  #read(get: GetCommand, deadline: Deadline, reply: HearGet, members?: Members): void {
+    const { clock, config, ring, ports, sites } = this.#parts;
+    const { partition } = ring.placeOf(get.key);
+    const owners = ring.ownersIn(partition);
+    const n = owners.length;
+    const r = get.r ?? this.#usualR(get.key, n);
+    const candidates = ring.readersIn(
+      partition,
+      get.strict ? 'owners' : 'anyone',
+      turnAt(clock.wallMs()),
+    );
+    const degradable = this.#degradable(get, partition);
+    const tooFew = reachRefusal(owners, candidates, r);
+    const refusal =
+      quorumRefusal({ r }, n, false) ??
+      (degradable === undefined ? tooFew : undefined) ??
+      sites.refusalOf(get);
+    if (refusal !== undefined) return this.#refuse('get', get.key, refusal, reply);
+    const hear =
+      tooFew === undefined
+        ? sites.afterGet(get, deadline, reply)
+        : (result: GetReply) => reply(explained(result, tooFew));
+    const timeoutMs = deadline.leftMs;
+    // A silent owner must not cost a write, however short its timeout is.
+    const patienceMs = get.round
+      ? Math.min(config.patienceMs, Math.ceil(timeoutMs / 2))
+      : config.patienceMs;
+    const inputOf = (request: RequestId): GetInput => ({
+      request,
+      key: get.key,
+      isPartial: get.isPartial,
+      tally: startRead(candidates, { r, strict: get.strict }, degradable, get.round),
+      ports: get.round ? this.#roundPorts : this.#getPorts,
+      limits: config.replica.record,
+      timeoutMs,
+      patienceMs,
+      lingerMs: config.lingerMs,
+    });
+    ports.getReplies.start({
+      logic: getMachine,
+      members,
+      stages: get.round || get.isPartial ? OPERATION_READ_STAGES : undefined,
+      inputOf,
+      hear: members === undefined ? this.#counted('read', get.key, hear) : hear,
+      outcome: 'refused',
+    });
+  }
+
+  /** A13: a get degrades only if it asks to, and neither it nor its prefix says who must answer. */
+  #degradable(get: GetCommand, partition: PartitionId): Degradable | undefined {
+    const { ring, prefixDefaults } = this.#parts;
+    if (get.degraded === undefined || get.strict || get.scope === 'all') return undefined;
+    if ((get.r ?? defaultsOf(prefixDefaults, get.key).r) !== undefined) return undefined;
+    return { downTo: get.degraded, owners: ring.readersIn(partition, 'owners') };
+  }
+
+  /** R of a get that names none, with `n` owners. */
+  #usualR(key: Key, n: number): number {
+    const { config, prefixDefaults } = this.#parts;
+    const { r = config.defaultR } = defaultsOf(prefixDefaults, key);
+    return Math.min(r, n);
+  }
+
+  /** Reads from all owners within reach, and so repairs those that are behind. */
+  repair(key: Key, deadline: Deadline, reply: HearGet): void {
+    const { ring } = this.#parts;
+    const owners = ring.readersIn(ring.placeOf(key).partition, 'owners');
+    this.#getAlone({ key, r: Math.max(1, owners.length), strict: true }, deadline, reply);
+  }
+
+  /** Other nodes within reach: healthy ones first, led by the one that answered the get fastest. */
+  #coordinatorsOf(put: PutCommand, whom: 'owners' | 'anyone'): readonly NodeId[] {
+    const { self, ring, replica } = this.#parts;
+    const fastest = replica.contexts.fastestIn(put);
+    const rank = (node: NodeId): number =>
+      (ring.listedHealthOf(node) === 'healthy' ? 0 : 2) + (node === fastest ? 0 : 1);
+    const { partition } = ring.placeOf(put.key);
+    const others = ring.readersIn(partition, whom).filter((node) => node !== self);
+    return others.sort((a, b) => rank(a) - rank(b));
+  }
+}
+
+/** A key is hot at a node where so many requests for it are unanswered (A16). */
+const HOT_FROM = knob('batches.hotFrom', 4, [1, 2]);
+/** The longest read ahead of a put, ms. */
+const LOOK_MS = 1000;
+
+const lookOf = ({ key, strict, scope }: PutCommand): GetCommand => ({ key, strict, scope });
+
+const lookDeadlineOf = ({ deadline }: ResolvedPut): Deadline =>
+  deadline.step(Math.min(deadline.leftMs / 2, LOOK_MS));
+
+const OPERATION_READ_STAGES = { start: 'read', reply: 'apply' } as const;
+const REPLICATION_STAGES = { start: 'replicate' } as const;
+
+const ALONE: ReplicateOptions = {};
+
+const unreplicated = (): FailedReply =>
+  failed('OVERLOADED', 'this node had no room to replicate the write', { outcome: 'unknown' });
+
+const knownFrom = (answer: GetReply): RecordOfKey =>
+  answer.type === 'failed' ? EMPTY_RECORD : answer.record;
+
+/** A read that could not even degrade fails as one that may not: it names the owners out of reach. */
+const explained = (reply: GetReply, tooFew: FailedReply): GetReply =>
+  reply.type === 'failed' && reply.code === 'QUORUM_NOT_MET'
+    ? { ...tooFew, details: { ...reply.details, ...tooFew.details } }
+    : reply;

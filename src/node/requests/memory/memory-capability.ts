@@ -1,0 +1,80 @@
+/** Reports what uses the memory of a node, and frees that of clients that do not read. */
+import type { Storage } from '../../../ports/storage.ts';
+import type { MemoryReport } from '../../../wire/status.ts';
+import type { Capability, NodeBasics } from '../../runtime/capability/capability.ts';
+import type { Peers } from '../../cluster/peers/peers.ts';
+import type { RecordStore } from '../../storage/store/record-store.ts';
+import { gauge, one, total } from '../../runtime/telemetry/metric-kinds.ts';
+import type { MemoryBudget } from './memory-budget.ts';
+
+export type ProcessMemory = {
+  /** This is the setting `memory`, or 0 if it is not set. */
+  readonly budgetBytes: number;
+  /** Returns the resident memory of the process, without the pages of files. */
+  readonly residentBytes: () => number;
+};
+
+type Dependencies = Pick<NodeBasics, 'self'> & {
+  readonly memory?: ProcessMemory | undefined;
+  readonly budget: MemoryBudget;
+  readonly storage: Storage;
+  readonly store: RecordStore;
+  readonly peers: Peers;
+};
+
+export const memoryUse = (dependencies: Dependencies): Capability => {
+  const { self, memory, budget, storage, store, peers } = dependencies;
+  const report = (): MemoryReport => ({
+    budgetBytes: memory?.budgetBytes ?? 0,
+    residentBytes: memory?.residentBytes() ?? 0,
+    uses: {
+      rowCache: store.rowCache.bytes,
+      segmentCache: store.segments.cacheBytes,
+      writeBuffer: store.bufferedBytes,
+      writeLog: storage.loggedBytes?.() ?? 0,
+      peers: peers.bufferedBytes(),
+      clients: budget.heldBytes,
+    },
+    clientsBytesMax: budget.bytesMax,
+    cuts: budget.counts.cuts,
+  });
+  return {
+    on: { housekeeping: () => budget.cutUnread() },
+    status: () => ({ memory: report() }),
+    notes: () => [
+      budget.isShort &&
+        `the clients of ${self} hold over half of allClientsBytesMax: large replies may wait or be refused, and it may cut off clients that do not read or hold most`,
+    ],
+    metrics: () => {
+      const { budgetBytes, residentBytes, uses, clientsBytesMax, cuts } = report();
+      return [
+        one('coterie_memory_budget_bytes', 'The setting memory; 0 without one.', budgetBytes),
+        one(
+          'coterie_memory_resident_bytes',
+          'Resident memory of the process; on Linux without the pages of files.',
+          residentBytes,
+        ),
+        gauge(
+          'coterie_memory_used_bytes',
+          'Bytes in caches and buffers, by use.',
+          Object.entries(uses).map(([use, value]) => ({ labels: { use }, value })),
+        ),
+        one(
+          'coterie_memory_clients_max_bytes',
+          'The most that all clients together may hold.',
+          clientsBytesMax,
+        ),
+        total(
+          'coterie_memory_waits_total',
+          'Large requests and replies that had to wait for memory.',
+          budget.counts.waits,
+        ),
+        total(
+          'coterie_memory_cuts_total',
+          'Connections, subscriptions and watches that were ended because all clients together held too much.',
+          cuts,
+        ),
+      ];
+    },
+  };
+};

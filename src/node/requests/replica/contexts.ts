@@ -1,0 +1,74 @@
+/** Seals the contexts that clients get, and opens those that they bring (RULES A3). */
+import { CoterieError } from '../../../core/base/errors.ts';
+import { showKey } from '../../../core/base/ids.ts';
+import type { Key, NodeId } from '../../../core/base/ids.ts';
+import { fingerprintOf, needsPacking } from '../../../core/base/row-keys.ts';
+import { openContext, sealContext } from '../../../core/record/context.ts';
+import type { ContextSeal } from '../../../core/record/context.ts';
+import { BLIND, contextOf, joinContexts } from '../../../core/record/record.ts';
+import type { CausalContext, RecordOfKey } from '../../../core/record/record.ts';
+import type { Digest } from '../../../ports/digest.ts';
+import type { PutCommand } from '../../../wire/peer-messages.ts';
+import type { RingView } from '../../runtime/ring/ring-view.ts';
+
+type Dependencies = {
+  readonly digest: Digest;
+  readonly ring: RingView;
+  readonly contextSecret: () => Uint8Array;
+};
+
+export class Contexts {
+  readonly #dependencies: Dependencies;
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Returns the context of a whole record, as a get returns it. */
+  ofRecord(key: Key, record: RecordOfKey, fastest: NodeId): Uint8Array {
+    return this.sealed(key, contextOf(record), fastest);
+  }
+
+  sealed(key: Key, context: CausalContext, fastest?: NodeId): Uint8Array {
+    return sealContext(context, fastest, this.#sealOf(key));
+  }
+
+  /**
+   * Returns the node that answered the preceding read fastest, if the context of `put` names it
+   * (paper § 5).
+   */
+  fastestIn(put: PutCommand): NodeId | undefined {
+    for (const bytes of put.contexts) {
+      const opened = openContext(bytes, this.#sealOf(put.key));
+      if (opened.type === 'context' && opened.fastest !== undefined) return opened.fastest;
+    }
+    return undefined;
+  }
+
+  /** Returns the join of all contexts of `put`, or an error if one is invalid. */
+  ofPut(put: PutCommand): CausalContext | CoterieError {
+    let context = BLIND;
+    for (const bytes of put.contexts) {
+      const opened = openContext(bytes, this.#sealOf(put.key));
+      if (opened.type === 'refused') {
+        return new CoterieError(
+          opened.code,
+          opened.code === 'BAD_CONTEXT'
+            ? 'expected a context that a get or put of this cluster returned'
+            : `the context belongs to another key than ${showKey(put.key)}`,
+        );
+      }
+      context = joinContexts(context, opened.context);
+    }
+    return context;
+  }
+
+  #sealOf(key: Key): ContextSeal {
+    const { digest, ring, contextSecret } = this.#dependencies;
+    return {
+      // The place of a plain key is known already; the rows of a range have not been placed.
+      keyTag: () => (needsPacking(key) ? fingerprintOf(key) : ring.placeOf(key).fingerprint),
+      sign: (bytes, end) => digest.keyed(contextSecret(), bytes, end),
+    };
+  }
+}

@@ -1,0 +1,48 @@
+/** What a replica makes of a record that another one sends it (RULES A1, A14). */
+import { isDeleted } from '../../../core/datatypes/typed-writes.ts';
+import { valueBytesIn } from '../../../core/record/record-bytes.ts';
+import type { RecordForm, decodeForm } from '../../../core/record/record-bytes.ts';
+import { merge, sameRecord, withoutExpired } from '../../../core/record/record.ts';
+import type { RecordLimits, RecordOfKey } from '../../../core/record/record.ts';
+import { segmentBytesIn } from '../../../core/record/segment-list.ts';
+import { compareDots } from '../../../core/record/vector.ts';
+import type { StoredForm, StoredRecord } from '../../storage/rows/stored.ts';
+
+/**
+ * Whether `after` has a value that `before` lacks. One that comes beside a delete does not count if
+ * the record gets no larger: otherwise a concurrent put would keep the deleted value here.
+ */
+export const addsValue = (before: RecordOfKey, after: RecordOfKey): boolean => {
+  const added = after.siblings.filter(({ dot }) =>
+    before.siblings.every((held) => compareDots(held.dot, dot) !== 0),
+  );
+  if (added.every((it) => typeof it.value === 'string' || isDeleted(it))) return false;
+  const hasDelete = added.some((it) => it.value === 'tombstone' || isDeleted(it));
+  return !hasDelete || bytesIn(after) > bytesIn(before);
+};
+
+const bytesIn = (record: RecordOfKey): number => valueBytesIn(record) + segmentBytesIn(record);
+
+type Decoded = ReturnType<typeof decodeForm>;
+/** An incoming record; only its form if it simply replaces the one stored here. */
+export type Incoming = Decoded | RecordForm;
+
+export const isHeader = ({ siblings }: RecordOfKey): boolean =>
+  siblings.some(({ value }) => value === 'withheld');
+
+export const mergedWith = (
+  { record: held, me }: StoredRecord,
+  incoming: Decoded,
+  limits: RecordLimits,
+  nowMs: number,
+): StoredRecord | StoredForm | 'the same' => {
+  const record = merge(held, withoutExpired(incoming.record, nowMs), limits);
+  if (sameRecord(held, record)) return 'the same';
+  // Mostly the incoming record simply replaces the one stored here.
+  return isJust(record, incoming.record) ? { form: incoming.form, me } : { record, me };
+};
+
+/** Whether `record` equals `other` and shares its values. */
+const isJust = (record: RecordOfKey, other: RecordOfKey): boolean =>
+  record.siblings.every((sibling, at) => sibling === other.siblings[at]) &&
+  sameRecord(record, other);

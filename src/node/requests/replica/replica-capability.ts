@@ -1,0 +1,101 @@
+/**
+ * This node as a replica: it accepts batches of records, and keeps track with its peers of who
+ * owns each partition and who holds all of it (RULES C1, C7). Single reads and writes go to the
+ * replica straight from the dispatcher.
+ */
+import { counted } from '../../../core/base/counted.ts';
+import { digestOf } from '../../../core/ring/gossip.ts';
+import { DEFAULT_SITE } from '../../../core/ring/sites.ts';
+import { handling } from '../../runtime/capability/capability.ts';
+import type { Capability, NodeBasics } from '../../runtime/capability/capability.ts';
+import type { ClusterMap } from '../../cluster/membership/cluster-map.ts';
+import type { Peers } from '../../cluster/peers/peers.ts';
+import type { RecordStore } from '../../storage/store/record-store.ts';
+import type { Witness } from '../../storage/meta/witness.ts';
+import { one } from '../../runtime/telemetry/metric-kinds.ts';
+import type { Completeness } from './completeness.ts';
+import type { ReapRounds } from './reap-rounds.ts';
+import type { Replica } from './replica.ts';
+
+type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'state' | 'takesPart'> & {
+  readonly peers: Peers;
+  readonly map: ClusterMap;
+  readonly store: RecordStore;
+  readonly witness: Witness;
+  readonly replica: Replica;
+  readonly completeness: Completeness;
+  readonly rounds: ReapRounds;
+};
+
+export const replication = (dependencies: Dependencies): Capability => {
+  const { config, state, takesPart, peers, map, store, witness, replica, completeness, rounds } =
+    dependencies;
+  return {
+    messages: {
+      deliver: (_, message, reply) => {
+        if (!takesPart() || !replica.takeAll(message)) return;
+        store.whenAllDurable(() => reply({ type: 'delivered', batch: message.batch }));
+      },
+      'gossip.digest': (from, { digest }) => {
+        if (digest === digestOf(map.book)) completeness.foundEqual(from, 'history');
+      },
+      ...handling(['registers.digest', 'registers.known'], (from, message, reply) => {
+        const answers = map.hearRegisters(message);
+        for (const answer of answers) reply(answer);
+        const isOfThisSite = (message.site ?? DEFAULT_SITE) === map.ring.inForce.site.id;
+        if (isOfThisSite && answers.length === 0 && message.type === 'registers.digest') {
+          completeness.foundEqual(from, 'registers');
+        }
+      }),
+      lacking: (from, message) => completeness.heard(from, message),
+      ...handling(['progress', 'remembered'], (from, message, reply) => {
+        const answer = witness.hear(from, message);
+        if (answer !== undefined) reply(answer);
+      }),
+      'round.at': (from, message, reply) => {
+        // A node that has left holds nothing, so a missed round does not make its disk an old image.
+        const hasLeft = state() === 'left' || map.ring.hasLeft(dependencies.self);
+        if (!hasLeft) rounds.hear(from, message, reply);
+      },
+    },
+    on: {
+      recordChanged: (key) => void replica.damaged.delete(key),
+      housekeeping: () => {
+        const { linked } = peers;
+        for (const each of linked) {
+          for (const message of witness.progressFor(each)) peers.send(each, message);
+        }
+        for (const [each, news] of completeness.news(linked)) peers.send(each, news);
+        peers.keepOpen(completeness.awaited());
+      },
+    },
+    status: () => ({
+      incomplete: completeness.missing().length,
+      quorums: { r: config.defaultR, w: config.defaultW },
+    }),
+    notes: () => [
+      replica.damaged.size > 0 &&
+        `${dependencies.self} has the only copy of ${counted(replica.damaged.size, 'damaged key')}: put, set, delete or restore those that its log names in record.corrupt`,
+      ...notesOf(dependencies),
+    ],
+    metrics: () => [
+      one(
+        'coterie_partitions_incomplete',
+        'Owned partitions that are being rebuilt; until then other owners answer their reads.',
+        completeness.missing().length,
+      ),
+    ],
+  };
+};
+
+const notesOf = ({ self, witness, completeness }: Dependencies): readonly (string | false)[] => {
+  const incomplete = completeness.missing().length;
+  if (incomplete === 0) return [];
+  return [
+    witness.isBehind &&
+      `the disk of ${self} was wiped or put back: peers remember more than is on it`,
+    completeness.isCopy &&
+      `the data directory of ${self} is a copy: it may lack what was written since`,
+    `${self} is rebuilding ${incomplete} partitions: until then only the other owners answer reads, and \`coterie repair status\` tells how far it is`,
+  ];
+};

@@ -1,0 +1,65 @@
+/** The phase of this node, and the one that each peer has announced (RULES D3). */
+import type { NodeId, StartId } from '../../../core/base/ids.ts';
+import type { Hello } from '../../../wire/peer-messages.ts';
+import type { Announced, Phase, ReadinessMessage } from '../../../wire/readiness-messages.ts';
+
+export class Phases {
+  readonly #self: NodeId;
+  readonly #unreadyChanged: (nodes: ReadonlySet<NodeId>) => void;
+  /** Nodes of an older release are missing here. */
+  readonly #announced = new Map<NodeId, Announced>();
+  readonly #starts = new Map<NodeId, StartId>();
+  readonly #catchingUp = new Set<NodeId>();
+  #unready: ReadonlyMap<NodeId, Announced> = new Map();
+
+  constructor(self: NodeId, phase: Phase, unreadyChanged: (nodes: ReadonlySet<NodeId>) => void) {
+    this.#self = self;
+    this.#unreadyChanged = unreadyChanged;
+    this.heard(self, { phase, serial: 0 });
+  }
+
+  get own(): Announced & ReadinessMessage {
+    const { phase, serial } = this.#announced.get(this.#self)!;
+    return { type: 'phase', phase, serial };
+  }
+
+  /** This node may be among them. */
+  get unready(): ReadonlyMap<NodeId, Announced> {
+    return this.#unready;
+  }
+
+  of(node: NodeId): Phase {
+    return this.#unready.get(node)?.phase ?? 'ready';
+  }
+
+  /** False for a node of an older release, which knows neither phases nor stamped SETs (T7). */
+  isAnnouncedBy(node: NodeId): boolean {
+    return this.#announced.has(node);
+  }
+
+  /** False for a node of a release that does not know whether it is behind (C11). */
+  catchesUp(node: NodeId): boolean {
+    return this.#catchingUp.has(node);
+  }
+
+  greeted({ node, start, readiness, catchesUp }: Hello): void {
+    if (catchesUp === true) this.#catchingUp.add(node);
+    else this.#catchingUp.delete(node);
+    if (this.#starts.get(node) !== start && this.#announced.delete(node)) this.#changed();
+    this.#starts.set(node, start);
+    if (readiness !== undefined) this.heard(node, readiness);
+  }
+
+  /** Returns whether it is news. */
+  heard(node: NodeId, announced: Announced): boolean {
+    if (announced.serial <= (this.#announced.get(node)?.serial ?? -1)) return false;
+    this.#announced.set(node, announced);
+    if (announced.phase !== 'ready' || this.#unready.has(node)) this.#changed();
+    return true;
+  }
+
+  #changed(): void {
+    this.#unready = new Map([...this.#announced].filter(([, { phase }]) => phase !== 'ready'));
+    this.#unreadyChanged(new Set(this.#unready.keys()));
+  }
+}

@@ -1,0 +1,11 @@
+/** The metric on the TLS certificate, which only the process around a node knows. */
+import type { Metric } from '../../../ports/metric.ts';
+import { one } from './metric-kinds.ts';
+
+const HELP = 'When the TLS certificate of this node expires, in seconds since 1970.';
+
+/** Empty for a node without a certificate. */
+export const certificateMetrics = (endsMs: number | undefined): readonly Metric[] =>
+  endsMs === undefined
+    ? []
+    : [one('coterie_certificate_expiry_timestamp_seconds', HELP, endsMs / 1000)];

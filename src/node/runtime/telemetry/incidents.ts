@@ -1,0 +1,171 @@
+/**
+ * Counts trouble that no request reports to an operator, and shows it in the log, the notes of the
+ * status and the metrics from the first time on.
+ */
+import { ageText } from '../../../core/base/age-text.ts';
+import { bytesOfString, showBytes } from '../../../core/base/ids.ts';
+import type { NodeId } from '../../../core/base/ids.ts';
+import type { Clock } from '../../../ports/clock.ts';
+import type { Metric } from '../../../ports/metric.ts';
+import type { LogEvent, LogLevel, Trace, TraceFacts } from '../../../ports/trace.ts';
+import { counter, total } from './metric-kinds.ts';
+import type { IncidentCounts } from './status.ts';
+
+export type Incident = keyof IncidentCounts;
+
+const MORE_DESCRIPTORS = 'raise its limit (ulimit -n, LimitNOFILE), or connect fewer clients';
+const MORE_CONNECTIONS = 'raise links.connectionsMax, or connect fewer clients';
+const MORE_THREADS =
+  'run fewer password hashes and other jobs of the pool at once, or raise UV_THREADPOOL_SIZE';
+const MORE_ORIGINS = 'if the page is yours, add its origin to the tokens file, or to --origins';
+const MORE_HOSTS = 'if the name is yours, add it to --hosts';
+
+/** A stranger chooses a header, so no more of it is shown. */
+const HEADER_BYTES_MAX = 200;
+
+/** `header` has one character for each byte, as Node.js reads headers. */
+const shown = (header: string): string =>
+  showBytes(bytesOfString(header.slice(0, HEADER_BYTES_MAX)));
+
+/** Dropped lines are reported by the log itself, once it takes lines again. */
+const LOGGED: Readonly<Partial<Record<Incident, readonly [LogEvent, TraceFacts, LogLevel?]>>> = {
+  descriptorsLow: ['node.descriptors.low', { advice: MORE_DESCRIPTORS }],
+  refusedForDescriptors: ['node.connection.refused', { why: 'too few file descriptors' }],
+  refusedAtLimit: ['node.connection.refused', { why: 'links.connectionsMax is reached' }],
+  refusedHosts: ['security.host-refused', { advice: MORE_HOSTS }, 'warn'],
+  refusedOrigins: ['security.origin-refused', { advice: MORE_ORIGINS }, 'warn'],
+  threadPoolBusy: ['node.thread-pool.busy', { advice: MORE_THREADS }, 'warn'],
+  readsFailed: ['disk.unreadable', {}],
+};
+
+/** An incident that goes on is logged again after this long. */
+const LOG_AGAIN_MS = 60_000;
+/** The status has a note for this long after the last incident of a kind. */
+const NOTED_MS = 5 * 60_000;
+
+export class Incidents {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #trace: Trace;
+  readonly #counts = {
+    logLinesDropped: 0,
+    descriptorsLow: 0,
+    refusedForDescriptors: 0,
+    refusedAtLimit: 0,
+    refusedHosts: 0,
+    refusedOrigins: 0,
+    threadPoolBusy: 0,
+    readsFailed: 0,
+  };
+  #lastHost = '';
+  #lastOrigin = '';
+  readonly #lastAtMs = new Map<Incident, number>();
+  readonly #loggedAtMs = new Map<Incident, number>();
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>, trace: Trace) {
+    this.#clock = clock;
+    this.#trace = trace;
+  }
+
+  get counts(): IncidentCounts {
+    return { ...this.#counts };
+  }
+
+  add(incident: Incident, facts: TraceFacts = {}): void {
+    const nowMs = this.#clock.monotonicMs();
+    const count = (this.#counts[incident] += 1);
+    this.#lastAtMs.set(incident, nowMs);
+    const logged = LOGGED[incident];
+    const sinceLoggedMs = nowMs - (this.#loggedAtMs.get(incident) ?? -Infinity);
+    if (logged === undefined || sinceLoggedMs < LOG_AGAIN_MS) return;
+    this.#loggedAtMs.set(incident, nowMs);
+    this.#trace.log(logged[2] ?? 'error', logged[0], { ...logged[1], ...facts, count });
+  }
+
+  refusedHost(name: string): void {
+    this.#lastHost = shown(name);
+    this.add('refusedHosts', { host: this.#lastHost });
+  }
+
+  refusedOrigin(header: string): void {
+    this.#lastOrigin = shown(header);
+    this.add('refusedOrigins', { origin: this.#lastOrigin });
+  }
+
+  /** Sentences on recent incidents. Failed reads are noted with other damage (disk-damage.ts). */
+  notes(self: NodeId): readonly string[] {
+    const { logLinesDropped, refusedForDescriptors, refusedAtLimit, refusedOrigins } = this.#counts;
+    const note = (incidents: readonly Incident[], what: string, advice: string): string[] => {
+      const lastAtMs = Math.max(...incidents.map((each) => this.#lastAtMs.get(each) ?? -Infinity));
+      const agoMs = this.#clock.monotonicMs() - lastAtMs;
+      return agoMs < NOTED_MS ? [`${self} ${what}, last ${ageText(agoMs)} ago: ${advice}`] : [];
+    };
+    return [
+      ...note(
+        ['logLinesDropped'],
+        `has dropped ${logLinesDropped} lines of its log`,
+        'the reader of the log does not keep up, or its disk is full',
+      ),
+      ...note(
+        ['descriptorsLow', 'refusedForDescriptors'],
+        `ran out of file descriptors (${refusedForDescriptors} connections refused)`,
+        MORE_DESCRIPTORS,
+      ),
+      ...note(
+        ['refusedAtLimit'],
+        `reached its limit of connections (${refusedAtLimit} refused)`,
+        MORE_CONNECTIONS,
+      ),
+      ...note(
+        ['refusedHosts'],
+        `refused a request for the name "${this.#lastHost}" (${this.#counts.refusedHosts} refused in all)`,
+        MORE_HOSTS,
+      ),
+      ...note(
+        ['refusedOrigins'],
+        `refused a web page of the origin "${this.#lastOrigin}" (${refusedOrigins} refused in all)`,
+        MORE_ORIGINS,
+      ),
+      ...note(
+        ['threadPoolBusy'],
+        'took no writes while the thread pool of its process was busy',
+        MORE_THREADS,
+      ),
+    ];
+  }
+}
+
+export const incidentMetrics = (counts: IncidentCounts): readonly Metric[] => [
+  total(
+    'coterie_log_lines_dropped_total',
+    'Lines of the log that its reader did not take.',
+    counts.logLinesDropped,
+  ),
+  total(
+    'coterie_descriptors_low_total',
+    'Checks, one a second, that found too few free file descriptors to admit a client.',
+    counts.descriptorsLow,
+  ),
+  counter(
+    'coterie_connections_refused_total',
+    'Connections refused for want of file descriptors, or at the limit links.connectionsMax.',
+    [
+      { labels: { reason: 'descriptors' }, value: counts.refusedForDescriptors },
+      { labels: { reason: 'limit' }, value: counts.refusedAtLimit },
+    ],
+  ),
+  total(
+    'coterie_origins_refused_total',
+    'Connections of web pages refused because their origin is not allowed.',
+    counts.refusedOrigins ?? 0,
+  ),
+  total(
+    'coterie_thread_pool_busy_total',
+    'Checks, one each gossip round, that found a commit waiting for a thread of the process.',
+    counts.threadPoolBusy ?? 0,
+  ),
+  total(
+    'coterie_storage_read_errors_total',
+    'Reads of the data file that ended with an error: a page of it is damaged.',
+    counts.readsFailed,
+  ),
+];

@@ -1,0 +1,76 @@
+/**
+ * The stages of one turn of the event loop (RULES A24). Sockets only queue their input. Then all
+ * requests of the turn take each step together, while its code is in the processor's caches.
+ */
+import type { Clock } from '../../../ports/clock.ts';
+import type { Trace } from '../../../ports/trace.ts';
+
+/** The stages run in this order. architecture.md says what each does. */
+const STAGES = ['decode', 'route', 'read', 'apply', 'replicate', 'answer', 'write'] as const;
+export type Stage = (typeof STAGES)[number];
+
+export class Stages {
+  readonly #clock: Pick<Clock, 'endOfTurn'>;
+  readonly #trace: Trace;
+  readonly #queues = new Map<Stage, (() => void)[]>(STAGES.map((stage) => [stage, []]));
+  #size = 0;
+  #isDue = false;
+  #isRouting = false;
+
+  constructor(clock: Pick<Clock, 'endOfTurn'>, trace: Trace) {
+    this.#clock = clock;
+    this.#trace = trace;
+  }
+
+  /**
+   * Runs `task` after the others of its stage, and never within this call. If that stage is over,
+   * the task belongs to the next turn. A task that throws must have answered its request.
+   */
+  add(stage: Stage, task: () => void): void {
+    this.#queues.get(stage)!.push(task);
+    this.#size += 1;
+    if (!this.#isDue) this.#clock.endOfTurn(this.#runAll);
+    this.#isDue = true;
+  }
+
+  /**
+   * Takes the admitted operations through `read`, `apply` and `replicate` now, so that the next
+   * request cannot overtake them. It does nothing in `route`, whose commands `KeyQueues` has ordered.
+   */
+  flushOperations(): void {
+    if (this.#isRouting) return;
+    this.#isRouting = true;
+    // A key's next round reads only after the write of its last one has been sent.
+    do this.#run('replicate');
+    while (this.#run('read') + this.#run('apply') > 0);
+    this.#isRouting = false;
+  }
+
+  readonly #runAll = (): void => {
+    this.#run('decode');
+    this.#isRouting = true;
+    this.#run('route');
+    this.#isRouting = false;
+    this.flushOperations();
+    this.#run('answer');
+    this.#run('write');
+    this.#isDue = this.#size > 0;
+    if (this.#isDue) this.#clock.endOfTurn(this.#runAll);
+  };
+
+  /** Returns how many tasks have run, including those that were added meanwhile. */
+  #run(stage: Stage): number {
+    const tasks = this.#queues.get(stage)!;
+    if (tasks.length === 0) return 0;
+    for (const task of tasks) {
+      try {
+        task();
+      } catch (error) {
+        this.#trace.log('error', 'coordinator.crashed', { stage, error: String(error) });
+      }
+    }
+    this.#queues.set(stage, []);
+    this.#size -= tasks.length;
+    return tasks.length;
+  }
+}

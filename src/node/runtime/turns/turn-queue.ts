@@ -1,0 +1,47 @@
+/**
+ * Does pieces of work one after another, which share one place in the rotation of turns
+ * (RULES A19).
+ */
+import type { Slices } from '../../../core/base/slices.ts';
+import type { Turns } from './turns.ts';
+
+/** A piece that is not sliced spends its steps itself. */
+type Piece = () => Slices<void> | void;
+
+export class TurnQueue {
+  readonly #turns: Turns;
+  readonly #pieces: { readonly begin: Piece; readonly failed: (error: unknown) => void }[] = [];
+  /** These are the remaining slices of the first piece, once it has begun. */
+  #slices: Slices<void> | void = undefined;
+
+  constructor(turns: Turns) {
+    this.#turns = turns;
+  }
+
+  /** Returns how many pieces are not done yet. */
+  get size(): number {
+    return this.#pieces.length;
+  }
+
+  /** Begins at once if the turn allows it and nothing waits. `failed` must not throw. */
+  add(begin: Piece, failed: (error: unknown) => void): void {
+    if (this.#pieces.push({ begin, failed }) === 1) this.#advance();
+  }
+
+  readonly #advance = (): void => {
+    for (let piece = this.#pieces[0]; piece !== undefined; piece = this.#pieces[0]) {
+      if (this.#turns.isSpent) return this.#turns.later(this.#advance);
+      try {
+        const next = (this.#slices ??= piece.begin())?.next();
+        if (next?.done === false) {
+          this.#turns.spend(next.value);
+          continue;
+        }
+      } catch (error) {
+        piece.failed(error);
+      }
+      this.#slices = undefined;
+      this.#pieces.shift();
+    }
+  };
+}

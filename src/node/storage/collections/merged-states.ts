@@ -1,0 +1,60 @@
+/** Caches the merges of concurrent states of large collections, which are costly (RULES L2). */
+import type { Key } from '../../../core/base/ids.ts';
+import { stateOf } from '../../../core/datatypes/record-state.ts';
+import type { SegmentSource } from '../../../core/datatypes/segments/segment.ts';
+import type { State } from '../../../core/datatypes/state.ts';
+import { expired } from '../../../core/record/record.ts';
+import type { RecordOfKey } from '../../../core/record/record.ts';
+import { segmentBytesIn } from '../../../core/record/segment-list.ts';
+
+type Kept = { readonly basis: string; readonly state: State; readonly bytes: number };
+
+export class MergedStates {
+  readonly #bytesMax: number;
+  /** The least recently used merge comes first. */
+  readonly #kept = new Map<Key, Kept>();
+  #bytes = 0;
+
+  /** The last merge is kept even if it is larger than `bytesMax`. */
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  stateOf(key: Key, record: RecordOfKey, nowMs: number, source: SegmentSource): State {
+    const bytes = record.siblings.length < 2 ? 0 : segmentBytesIn(record);
+    if (bytes === 0) return stateOf(record, nowMs, source);
+    const basis = basisOf(record, nowMs);
+    const known = this.#kept.get(key);
+    const state = known?.basis === basis ? known.state : stateOf(record, nowMs, source);
+    this.forget(key);
+    this.#bytes += bytes;
+    for (const oldest of this.#kept.keys()) {
+      if (this.#bytes <= this.#bytesMax) break;
+      this.forget(oldest);
+    }
+    this.#kept.set(key, { basis, state, bytes });
+    return state;
+  }
+
+  forget(key: Key): void {
+    this.#bytes -= this.#kept.get(key)?.bytes ?? 0;
+    this.#kept.delete(key);
+  }
+}
+
+/**
+ * Returns a text of all inputs of the merge. `nowMs` matters only if a sibling has expired, or is
+ * dated after it (T5).
+ */
+const basisOf = ({ siblings }: RecordOfKey, nowMs: number): string =>
+  siblings
+    .map((sibling) => {
+      const { dot, writtenAt } = sibling;
+      const timeMs = Math.min(nowMs, Math.max(dot.time, writtenAt));
+      return `${dot.actor} ${dot.n} ${timeMs} ${expired(sibling, nowMs)}`;
+    })
+    .join();

@@ -1,0 +1,141 @@
+/**
+ * Guards the rows that have no checksum of their own: the tables `meta` and `members` (RULES A26).
+ * One row of `meta` holds their checksums, and goes into every commit that changes one of them.
+ *
+ *   checksums  →  CBOR of [incarnation, [[name, checksum], …]] │ CRC-32
+ *
+ * An older build leaves that row as it is. Its first commit raises the incarnation and drops
+ * `hasChecksums` from the identity, which voids the row. One damaged bit cannot do both.
+ */
+import { ByteWriter } from '../../../core/base/byte-writer.ts';
+import { sameBytes, uint32At } from '../../../core/base/bytes.ts';
+import { fnv1aOfBytes } from '../../../core/base/fnv.ts';
+import { byteString, bytesOfString } from '../../../core/base/ids.ts';
+import type { Digest } from '../../../ports/digest.ts';
+import type { Storage, StorageOp, StorageTable } from '../../../ports/storage.ts';
+import { decodeCbor, encodeCbor } from '../../../wire/cbor.ts';
+import { BOOK } from './book-store.ts';
+import type { Identity } from './book-store.ts';
+import { META, RESTORED } from './meta-rows.ts';
+import { CHECKSUM_BYTES, eachEntry } from '../rows/stored.ts';
+
+/** Checksums by name. All ownership entries share one, since there may be many thousands. */
+type Sums = Map<string, number>;
+type Saved = { readonly incarnation: number; readonly sums: Sums };
+
+const [HISTORY, OWNERS] = ['/book', '/owners'];
+const IN_WORDS = new Map([
+  ['self', 'the identity'],
+  [HISTORY, 'the membership history'],
+  [OWNERS, 'the list of partition owners'],
+]);
+/** These rows check themselves, and a node does without a damaged one. `due` has a partition after it. */
+const UNGUARDED = /^(due..|swept|cursors|checksums)$/s;
+
+/** Throws RangeError if a guarded row of `base` is damaged or missing. */
+export const withChecksums = (base: Storage, digest: Digest): Storage => {
+  const checksums = new Checksums(base, digest);
+  return { ...base, commit: (ops, done) => base.commit(checksums.addedTo(ops), done) };
+};
+
+class Checksums {
+  readonly #digest: Digest;
+  readonly #sums: Sums = new Map();
+  /** The checksum of each ownership entry. */
+  readonly #entries = new Map<string, number>();
+  #identity: Identity | undefined;
+
+  constructor(storage: Storage, digest: Digest) {
+    this.#digest = digest;
+    for (const table of ['meta', 'members'] as const) {
+      // A damaged page can hide from a get what it shows to a range.
+      for (const { key } of eachEntry(storage, table, {})) {
+        this.#note(table, key, storage.get(table, key));
+      }
+    }
+    const [damaged] = this.#damagedIn(storage);
+    if (damaged === undefined) return;
+    const what = IN_WORDS.get(damaged) ?? `the row ${JSON.stringify(damaged)} of the meta table`;
+    throw new RangeError(`${what} is missing or fails its checksum`);
+  }
+
+  /** `ops`, and the row of checksums if they change it. */
+  addedTo(ops: readonly StorageOp[]): readonly StorageOp[] {
+    let hasChanged = false;
+    for (const op of ops) {
+      if (op.table !== 'meta' && op.table !== 'members') continue;
+      if (this.#note(op.table, op.key, op.type === 'put' ? op.value : undefined)) hasChanged = true;
+    }
+    if (!hasChanged) return ops;
+    const body = encodeCbor([this.#identity?.incarnation ?? 0, [...this.#sums]]);
+    const writer = new ByteWriter();
+    writer.raw(body);
+    writer.uint32(this.#digest.crc32(body) >>> 0);
+    return [...ops, { type: 'put', table: 'meta', key: META.checksums, value: writer.take() }];
+  }
+
+  /** Takes in the new value of a row. False if the row is not guarded. */
+  #note(table: StorageTable, key: Uint8Array, value: Uint8Array | undefined): boolean {
+    const name = byteString(key);
+    if (table === 'meta' && UNGUARDED.test(name)) return false;
+    const sum = value === undefined ? 0 : this.#sumOf(key, value);
+    if (table === 'meta') {
+      this.#sums.set(name, sum);
+      if (name === 'self') this.#identity = identityIn(value);
+    } else if (sameBytes(key, BOOK)) this.#sums.set(HISTORY, sum);
+    else {
+      this.#sums.set(OWNERS, (this.#sums.get(OWNERS) ?? 0) ^ (this.#entries.get(name) ?? 0) ^ sum);
+      this.#entries.set(name, sum);
+    }
+    return true;
+  }
+
+  #sumOf(key: Uint8Array, value: Uint8Array): number {
+    return this.#digest.crc32(value) ^ fnv1aOfBytes(key, 0);
+  }
+
+  /** The names of the checksums that do not match. */
+  #damagedIn(storage: Storage): readonly string[] {
+    const identity = this.#identity;
+    const isOfOlderBuild = identity?.hasChecksums === undefined;
+    const row = storage.get('meta', META.checksums);
+    if (row === undefined && isOfOlderBuild) {
+      return identity === undefined && this.#sums.has(HISTORY) ? ['self'] : [];
+    }
+    const saved = row && this.#savedIn(row);
+    if (saved === undefined) return ['checksums'];
+    if (isOfOlderBuild && (identity?.incarnation ?? 0) > saved.incarnation) return [];
+    return [...new Set([...saved.sums.keys(), ...this.#sums.keys()])].filter(
+      (name) =>
+        (saved.sums.get(name) ?? 0) !== (this.#sums.get(name) ?? 0) &&
+        !(name === 'birthmark' && this.#mayHaveNewBirthmark(storage, saved)),
+    );
+  }
+
+  /**
+   * `compact` and `--restored` of older builds write the birthmark under the same incarnation. That
+   * is safe to accept: with any birthmark but its own, a file counts as a copy.
+   */
+  #mayHaveNewBirthmark(storage: Storage, { sums }: Saved): boolean {
+    const written = storage.get('meta', META.birthmark);
+    const own = this.#sumOf(META.birthmark, bytesOfString(storage.birthmark() ?? ''));
+    return written !== undefined && (sums.get('birthmark') !== own || sameBytes(written, RESTORED));
+  }
+
+  #savedIn(row: Uint8Array): Saved | undefined {
+    const body = row.subarray(0, -CHECKSUM_BYTES);
+    if (body.length === 0 || this.#digest.crc32(body) >>> 0 !== uint32At(row, body.length)) {
+      return undefined;
+    }
+    const [incarnation, sums] = decodeCbor(body) as [number, [string, number][]];
+    return { incarnation, sums: new Map(sums) };
+  }
+}
+
+const identityIn = (row: Uint8Array | undefined): Identity | undefined => {
+  try {
+    return row && (decodeCbor(row) as Identity);
+  } catch {
+    return undefined;
+  }
+};

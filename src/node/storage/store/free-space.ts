@@ -1,0 +1,133 @@
+/**
+ * Decides which writes a disk has room for (RULES A14).
+ *
+ *   enough      all writes
+ *   ─ floor ─   the disk's free space, plus the free pages inside the data file
+ *   low         only writes that add no value, such as deletes
+ *   ─ reserve ─ the disk's free space alone
+ *   exhausted   none
+ *
+ * Where the file has less address space left than disk space, that counts as the disk's free space.
+ */
+import type { Storage } from '../../../ports/storage.ts';
+import type { Trace } from '../../../ports/trace.ts';
+
+export type SpaceLevel = 'enough' | 'low' | 'exhausted';
+
+/** Names what the data file runs out of first. */
+export type SpaceLimit = 'disk' | 'address space';
+
+/** A delete needs new pages before it frees old ones. This covers a commit of some thousand. */
+const RESERVE_BYTES_MAX = 16 * 2 ** 20;
+
+/**
+ * A large value needs adjacent pages, so it may grow the file however many are free. Puts therefore
+ * need this many reserves free on the disk itself, and never spend the last one.
+ */
+const RESERVES_FOR_PUTS = 1.5;
+/** A pass of the write log leaves more, so that puts can resume after it. */
+const RESERVES_FOR_PASS = 2;
+
+export class FreeSpace {
+  readonly #storage: Storage;
+  readonly #trace: Trace;
+  readonly #floorBytes: number;
+  readonly #reserveBytes: number;
+  /** As last measured. */
+  #diskBytes = 0;
+  #reusableBytes = 0;
+  #level: SpaceLevel = 'enough';
+  #limitedBy: SpaceLimit = 'disk';
+
+  constructor(storage: Storage, trace: Trace, floorBytes: number) {
+    this.#storage = storage;
+    this.#trace = trace;
+    this.#floorBytes = floorBytes;
+    this.#reserveBytes = Math.min(RESERVE_BYTES_MAX, floorBytes / 4);
+  }
+
+  /** The room above the floor, as last measured. */
+  get roomBytes(): number {
+    return this.#level === 'enough' ? this.#diskBytes + this.#reusableBytes - this.#floorBytes : 0;
+  }
+
+  get limitedBy(): SpaceLimit {
+    return this.#limitedBy;
+  }
+
+  /** The level once `bufferedBytes` more are written. It asks the disk only if space is short. */
+  level(bufferedBytes: number): SpaceLevel {
+    const isEnough = this.#level === 'enough' && this.#levelAfter(bufferedBytes) === 'enough';
+    // A node that refuses all writes makes no commit, after which it would measure again.
+    if (!isEnough) this.measure(bufferedBytes);
+    return this.#level;
+  }
+
+  /** Asks the disk, and tells the storage whether to save space. */
+  measure(bufferedBytes: number): void {
+    const usage = this.#storage.usage();
+    this.#diskBytes = usage.freeBytes;
+    this.#limitedBy = usage.limitedBy ?? 'disk';
+    const isShort = usage.freeBytes - bufferedBytes < this.#floorBytes;
+    this.#reusableBytes = isShort ? (this.#storage.reusableBytes?.() ?? 0) : 0;
+    const level = this.#levelAfter(bufferedBytes);
+    if (level !== this.#level) {
+      const fields = { ...usage, reusableBytes: this.#reusableBytes };
+      if (level === 'enough') this.#trace.log('info', 'disk.ok', fields);
+      else this.#trace.log('error', 'disk.low', { ...fields, refuses: REFUSED[level] });
+    }
+    this.#level = level;
+    this.#storage.saveSpace?.(this.#spareBytes());
+  }
+
+  #levelAfter(bufferedBytes: number): SpaceLevel {
+    const diskBytes = this.#diskBytes - bufferedBytes;
+    if (diskBytes < this.#reserveBytes) return 'exhausted';
+    const hasRoom =
+      diskBytes >= RESERVES_FOR_PUTS * this.#reserveBytes &&
+      diskBytes + this.#reusableBytes >= this.#floorBytes;
+    return hasRoom ? 'enough' : 'low';
+  }
+
+  /** What the write log may spend to free its own pages, without keeping puts from resuming. */
+  #spareBytes(): number | undefined {
+    if (this.#level === 'enough') return undefined;
+    if (this.#level === 'exhausted') return -Infinity;
+    return (
+      this.#reusableBytes + Math.max(0, this.#diskBytes - RESERVES_FOR_PASS * this.#reserveBytes)
+    );
+  }
+}
+
+const REFUSED = { low: 'puts', exhausted: 'puts and deletes' } as const;
+
+/** Why a node takes no write now, and what to do about it. */
+export type DiskRefusal = {
+  readonly code: 'INSUFFICIENT_STORAGE' | 'OVERLOADED';
+  readonly message: string;
+};
+
+/** Says how an operator gives the data file more room. */
+export const SPACE_REMEDIES: Readonly<Record<SpaceLimit, string>> = {
+  disk: 'remove other files from the disk or enlarge it',
+  'address space': 'restart the node with more address space (see ulimit -v)',
+};
+
+export const spaceRefusal = (level: 'low' | 'exhausted', limit: SpaceLimit): DiskRefusal => ({
+  code: 'INSUFFICIENT_STORAGE',
+  message:
+    level === 'low'
+      ? `the ${limit} of this node is almost full (replica.freeBytesMin): delete keys, or ${SPACE_REMEDIES[limit]}`
+      : `the ${limit} of this node is full (below its hard reserve), so even deletes are refused: ${SPACE_REMEDIES[limit]}, then delete keys`,
+});
+
+export const DISK_BEHIND: DiskRefusal = {
+  code: 'OVERLOADED',
+  message: 'the disk of this node cannot keep up with the writes',
+};
+
+export const NO_THREAD: DiskRefusal = {
+  code: 'OVERLOADED',
+  message:
+    'this node cannot write while the thread pool of its process is busy (UV_THREADPOOL_SIZE)',
+};

@@ -1,0 +1,107 @@
+/** The node's own disk: the write buffer, the row cache and the data file. */
+import { ageText } from '../../../core/base/age-text.ts';
+import type { Metric } from '../../../ports/metric.ts';
+import type { Storage } from '../../../ports/storage.ts';
+import type { Capability, NodeBasics } from '../../runtime/capability/capability.ts';
+import type { Incidents } from '../../runtime/telemetry/incidents.ts';
+import { counter, gauge, one, total } from '../../runtime/telemetry/metric-kinds.ts';
+import { Committer } from './committer.ts';
+import { SPACE_REMEDIES } from './free-space.ts';
+import type { PrefetchGate } from './prefetch-gate.ts';
+import type { RecordStore } from './record-store.ts';
+
+type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'random' | 'tell' | 'stages'> & {
+  readonly storage: Storage;
+  readonly store: RecordStore;
+  readonly gate: PrefetchGate;
+  readonly incidents: Incidents;
+  readonly failed: (reason: string) => void;
+};
+
+/** A healthy disk commits in far less time, even when it is busy. */
+const SLOW_COMMIT_MS = 1000;
+
+export const localStorage = (dependencies: Dependencies): Capability => {
+  const { self, config, gate, incidents, storage, store } = dependencies;
+  const committer = new Committer(dependencies);
+  const waitsForThread = (): boolean => storage.waitsForThread?.() === true;
+  const fullNote = (): string => {
+    const limit = storage.usage().limitedBy ?? 'disk';
+    const remedy =
+      store.refusalOf('delete')?.code === 'INSUFFICIENT_STORAGE'
+        ? `it is too full even for deletes: ${SPACE_REMEDIES[limit]}`
+        : 'deletes go on, and make room';
+    return `the ${limit} of ${self} is full: it takes no writes until there is room, only nodes with room do; ${remedy}`;
+  };
+  return {
+    actors: { writeBuffer: { groupCommitMs: config.groupCommitMs, ports: committer } },
+    on: {
+      stopping: () => gate.releaseAll(),
+      housekeeping: () => {
+        if (waitsForThread()) incidents.add('threadPoolBusy');
+      },
+    },
+    status: () => ({
+      buffered: store.buffered,
+      damaged: store.corruptFound,
+      rowCache: store.rowCache,
+    }),
+    notes: () => [
+      store.refusal === 'INSUFFICIENT_STORAGE' && fullNote(),
+      committer.waitsForMs >= SLOW_COMMIT_MS &&
+        !waitsForThread() &&
+        `the disk of ${self} has not answered for ${ageText(committer.waitsForMs)}: writes wait for it, and ${self} stops by itself if that goes on`,
+    ],
+    metrics: () => metricsOf(dependencies),
+  };
+};
+
+const metricsOf = ({ gate, storage, store }: Dependencies): readonly Metric[] => {
+  const { fileBytes, freeBytes } = storage.usage();
+  const tables = storage.pages?.() ?? [];
+  return [
+    one('coterie_buffered_objects', 'Changes in memory that are not on disk yet.', store.buffered),
+    counter(
+      'coterie_row_cache_reads_total',
+      'Reads of stored rows, by whether the row cache had them.',
+      (['hits', 'misses'] as const).map((outcome) => ({
+        labels: { outcome },
+        value: store.rowCache[outcome],
+      })),
+    ),
+    one(
+      'coterie_row_cache_bytes',
+      'Memory taken by the row cache; it grows up to replica.rowCacheBytes.',
+      store.rowCache.bytes,
+    ),
+    total(
+      'coterie_prefetches_total',
+      'Keys whose rows were read on another thread first, since reads were missing the page cache.',
+      gate.prefetches,
+    ),
+    one('coterie_prefetches_waiting', 'Keys whose requests wait for the disk.', gate.waiting),
+    total(
+      'coterie_damaged_rows_total',
+      'Reads that found a row with a wrong checksum.',
+      store.corruptFound,
+    ),
+    one('coterie_storage_file_bytes', 'Size of the data file.', fileBytes),
+    one(
+      'coterie_storage_free_bytes',
+      'Free space on the disk of the data file, or in its address space if that is less.',
+      freeBytes,
+    ),
+    gauge(
+      'coterie_storage_pages',
+      'Pages of the data file, by table; `free` pages can be reused.',
+      tables.map(({ table, pages }) => ({ labels: { table }, value: pages })),
+    ),
+    gauge(
+      'coterie_storage_entries',
+      'Entries in the data file, by table.',
+      tables.flatMap(({ table, entries }) =>
+        entries === undefined ? [] : [{ labels: { table }, value: entries }],
+      ),
+    ),
+  ];
+};

@@ -1,0 +1,53 @@
+/** What a put gets that does not say otherwise, by the prefix of its key. */
+import * as assert from 'node:assert/strict';
+import { databaseKey } from '../../../../src/core/base/databases.ts';
+import { keyOfText, putId } from '../../../../src/core/base/ids.ts';
+import {
+  defaultsOf,
+  parsePrefixDefaults,
+  resolved,
+} from '../../../../src/node/requests/coordinator/prefix-defaults.ts';
+import type { ClientPut } from '../../../../src/node/requests/coordinator/prefix-defaults.ts';
+import { suite } from '../../../suite.ts';
+
+const defaults = suite('defaults by prefix');
+
+const SET = parsePrefixDefaults(['s:=lww+ttl:1000', 's:long:=w:3+dw:1']);
+const put = (key: string, more: Partial<ClientPut> = {}) => {
+  const asked: ClientPut = {
+    ...{ key: keyOfText(key), value: 'tombstone', contexts: [], writtenAt: 5000, attempt: 1 },
+    ...{ putId: putId('0123456789abcdef'), strict: false, timeoutMs: 9 },
+    ...more,
+  };
+  const usual = { w: 2, dw: 1, ...defaultsOf(SET, asked.key) };
+  const { mode, expiresAt, w, dw } = resolved(asked, usual, 3);
+  return { mode, expiresAt, w, dw };
+};
+
+defaults('a prefix holds in every database', () => {
+  assert.equal(defaultsOf(SET, databaseKey(1, keyOfText('s:'))).ttlMs, 1000);
+});
+
+defaults('the longest prefix counts, as a whole', () => {
+  const none = { mode: 'causal', expiresAt: undefined, w: 2, dw: 1 };
+  assert.deepEqual(put('other'), none);
+  assert.deepEqual(put('s:1'), { ...none, mode: 'last-write-wins', expiresAt: 6000 });
+  assert.deepEqual(put('s:long:1'), { ...none, w: 3, dw: 1 });
+});
+
+defaults(
+  'what a put says itself goes first: also that it never expires, or replaces only what it saw',
+  () => {
+    assert.equal(put('s:1', { expiresAt: 7 }).expiresAt, 7);
+    assert.equal(put('s:1', { expiresAt: 'never' }).expiresAt, undefined);
+    assert.equal(put('s:1', { onlyIf: 'seen' }).mode, 'causal');
+    assert.equal(put('s:1', { onlyIf: 'absent' }).mode, 'last-write-wins');
+    assert.equal(put('s:long:1', { dw: 0 }).dw, 0);
+  },
+);
+
+defaults('a strict put has as many disks as acks, though its prefix wants fewer', () => {
+  assert.equal(put('s:long:1', { strict: true }).dw, 3);
+});
+
+defaults.run();
