@@ -1,0 +1,82 @@
+/** Builds the coordinators' side of requests. It comes after the features, since puts go on to other sites. */
+import { CoordinatorPorts } from '../requests/coordinator/coordinator-ports.ts';
+import { ForwardedRequests } from '../requests/coordinator/forwarded-requests.ts';
+import { Ranges } from '../requests/coordinator/ranges.ts';
+import { ReadRepairs } from '../requests/coordinator/read-repairs.ts';
+import { Router } from '../requests/coordinator/router.ts';
+import type { ClusterComponents } from './compose-cluster.ts';
+import type { FeatureComponents } from './compose-features.ts';
+import type { RequestComponents } from './compose-requests.ts';
+import type { RuntimeComponents } from './compose-runtime.ts';
+import type { StorageComponents } from './compose-storage.ts';
+import type { NodeParts } from './node-parts.ts';
+
+export type RoutingComponents = {
+  readonly readRepairs: ReadRepairs;
+  readonly forwarded: ForwardedRequests;
+  readonly coordinators: CoordinatorPorts;
+  readonly router: Router;
+  readonly ranges: Ranges;
+};
+
+type Dependencies = Pick<
+  RuntimeComponents,
+  'self' | 'config' | 'clock' | 'trace' | 'stages' | 'turns' | 'prefixDefaults'
+> &
+  Pick<ClusterComponents, 'ring' | 'clocks' | 'deadlines' | 'peers'> &
+  Pick<StorageComponents, 'store' | 'witness'> &
+  Pick<
+    RequestComponents,
+    'nursery' | 'admission' | 'completeness' | 'replica' | 'rounds' | 'send'
+  > &
+  Pick<FeatureComponents, 'sites' | 'relay'>;
+
+export const composeRouting = (
+  { busyMs }: Pick<NodeParts, 'busyMs'>,
+  dependencies: Dependencies,
+): RoutingComponents => {
+  const { self, config, clock, trace, stages, prefixDefaults, ring, deadlines, peers } =
+    dependencies;
+  const { replica, store, witness, nursery, admission, rounds, send, sites, relay } = dependencies;
+  const readRepairs = new ReadRepairs(clock, config);
+  const coordinators = new CoordinatorPorts({
+    self,
+    replica,
+    store,
+    deadlines,
+    nursery,
+    rounds,
+    send,
+    readRepairs,
+    minted: relay,
+    madeDurable: (key) => {
+      for (const owner of ring.ownersOf(key)) {
+        if (owner === self) continue;
+        for (const message of witness.progressFor(owner)) peers.send(owner, message);
+      }
+    },
+  });
+  return {
+    readRepairs,
+    forwarded: new ForwardedRequests(deadlines),
+    coordinators,
+    router: new Router({
+      self,
+      clock,
+      trace,
+      config,
+      ring,
+      replica,
+      store,
+      rounds,
+      sites,
+      nursery,
+      stages,
+      admission,
+      prefixDefaults,
+      busyMs,
+      ports: coordinators,
+    }),
+    ranges: new Ranges({ ...dependencies, coordinators }),
+  };
+};

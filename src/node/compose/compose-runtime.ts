@@ -1,0 +1,71 @@
+/** Builds what all other groups use: the log, the meters and the turns. */
+import type { Random } from '../../ports/random.ts';
+import type { Storage } from '../../ports/storage.ts';
+import { countingFailedReads } from '../repair/scrub/disk-damage.ts';
+import type { PrefixDefaults } from '../requests/coordinator/prefix-defaults.ts';
+import type { NodeBasics } from '../runtime/capability/capability.ts';
+import { Incidents } from '../runtime/telemetry/incidents.ts';
+import { Meters } from '../runtime/telemetry/meters.ts';
+import { showingKeys } from '../runtime/telemetry/shown-keys.ts';
+import { Stages } from '../runtime/turns/stages.ts';
+import { Turns } from '../runtime/turns/turns.ts';
+import type { Life, NodeHooks } from './node-hooks.ts';
+import type { NodeParts } from './node-parts.ts';
+
+export type RuntimeComponents = Omit<NodeBasics, 'send' | 'nextNumber'> &
+  NodeHooks &
+  Life & {
+    /** The port, with its failed reads counted. */
+    readonly storage: Storage;
+    readonly prefixDefaults: PrefixDefaults;
+    readonly scripts: NodeParts['scripts'];
+    /** The number of this life's first request. */
+    readonly firstRequest: number;
+  };
+
+type Parts = Pick<
+  NodeParts,
+  | 'self'
+  | 'config'
+  | 'clock'
+  | 'random'
+  | 'digest'
+  | 'trace'
+  | 'logKeys'
+  | 'incidents'
+  | 'storage'
+  | 'prefixDefaults'
+  | 'scripts'
+>;
+
+export const composeRuntime = (parts: Parts, life: Life, hooks: NodeHooks): RuntimeComponents => {
+  const { self, config, clock, random, digest, scripts, prefixDefaults = [] } = parts;
+  const trace = showingKeys(parts.trace, parts.logKeys ?? 'escaped', digest);
+  const incidents = parts.incidents ?? new Incidents(clock, trace);
+  return {
+    self,
+    config,
+    clock,
+    random,
+    digest,
+    scripts,
+    prefixDefaults,
+    trace,
+    incidents,
+    firstRequest: firstNumber(random),
+    storage: countingFailedReads(parts.storage, incidents),
+    meters: new Meters(),
+    stages: new Stages(clock, trace),
+    turns: new Turns(clock, config),
+    takesPart: () => hooks.state() !== 'joining' && !hooks.isSilent(),
+    ...life,
+    ...hooks,
+  };
+};
+
+/**
+ * Request and batch numbers start at random, so that an answer to a former life matches nothing.
+ * They stay small enough for V8 to store without an object, and for a message to hold in five
+ * bytes.
+ */
+export const firstNumber = (random: Random): number => random.integer(2 ** 30);
