@@ -1,5 +1,6 @@
 /** The process of the clients. All of them talk to one server, which stays up. */
 import { randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { IOptions } from 'etcd3';
 import { CoterieClient } from '../peers/coterie.ts';
 import { clientOf } from '../peers/etcd.ts';
@@ -46,16 +47,33 @@ const coterieRequests = (addresses: readonly string[], value: Buffer): readonly 
   ];
 };
 
-/** The client's circuit breaker would refuse everything for five seconds after three errors. */
-const WITHOUT_BREAKER = {
+/** Without a deadline, a request that went to a dead leader waits for the server's timeout of 7 s. */
+const ETCD_TRY_MS = 500;
+/** coterie's clients give up after this time too. */
+const ETCD_TIMEOUT_MS = 5000;
+const ETCD_PAUSE_MS = 50;
+
+const ETCD_OPTIONS = {
+  defaultCallOptions: () => ({ deadline: Date.now() + ETCD_TRY_MS }),
+  // The client's circuit breaker would refuse everything for five seconds after three errors.
   faultHandling: { host: () => ({ execute: (call: () => unknown) => call() }) },
 } as unknown as Partial<IOptions>;
 
+const retried = async (send: () => Promise<unknown>): Promise<unknown> => {
+  for (const endMs = nowMs() + ETCD_TIMEOUT_MS; ; await sleep(ETCD_PAUSE_MS)) {
+    try {
+      return await send();
+    } catch (error) {
+      if (nowMs() >= endMs) throw error;
+    }
+  }
+};
+
 const etcdRequests = ([address]: readonly string[], value: Buffer): readonly Request[] => {
-  const client = clientOf(address!, WITHOUT_BREAKER);
+  const client = clientOf(address!, ETCD_OPTIONS);
   return [
-    requestOf('etcd', 'put', (key) => client.put(key).value(value).exec()),
-    requestOf('etcd', 'get', (key) => client.get(key).buffer()),
+    requestOf('etcd', 'put', (key) => retried(() => client.put(key).value(value).exec())),
+    requestOf('etcd', 'get', (key) => retried(() => client.get(key).buffer())),
   ];
 };
 
