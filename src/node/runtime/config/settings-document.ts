@@ -20,18 +20,42 @@ const COMMON: ReadonlySet<string> = new Set([
   'tokensFile',
 ]);
 
-const rowOf = (setting: Setting): string => {
-  const { name, kind, value, about, change } = setting;
+/** The limits that no page of the manual needs. */
+const INTERNAL: ReadonlySet<string> = new Set(
+  `replica.bufferedObjectsMax links.fragmentsMax links.pingsPerSecondMax links.handshakeTimeoutMs
+   links.closeTimeoutMs turnStepsMax throttle.waitingMin throttle.lateMs lingerMs groupCommitMs
+   hintScanIntervalMs hintDeliveryTimeoutMs hintBatchMax hintBatchBytesMax readRepairsPerSecondMax
+   siteExchangeIntervalMs exchangeAnswerTimeoutMs exchangeRepairTimeoutMs lookAgainMs looksMax
+   reap.intervalMs reap.fenceDelayMs reap.batchMax reap.candidatesMax reap.expiredBytesMin
+   reap.pruneAtLeast repairPaceMs streams.pageBytes streams.windowPages admission.slicesStep
+   admission.restMaxMs admissionTickMs gossipIntervalMs detectorTickMs neighbours idlePingIntervalMs
+   linkIdleMs suspicion.unansweredMs suspicion.suspectAfterMs suspicion.slowFactor
+   suspicion.slowAtLeastMs redialMinMs redialMaxMs restartBackoffMs restartsMax scrubPaceMs
+   exchangeIntervalMs patienceMs`.split(/\s+/),
+);
+
+const nameOf = ({ name, change }: Setting): string =>
+  `\`${name}\`${change === 'live' ? ' (live)' : ''}`;
+
+const defaultOf = ({ kind, value }: Setting): string => {
+  if (value === undefined) return '';
   const bounded = kind === 'count' || kind === 'ms' || kind === 'bytes';
-  const shown =
-    value === undefined ? '' : bounded ? readable(kind, value as number) : String(value);
+  return bounded ? readable(kind, value as number) : String(value);
+};
+
+const itemOf = (setting: Setting): string =>
+  `- ${nameOf(setting)}, ${defaultOf(setting)}: ${setting.about}`;
+
+const rowOf = (setting: Setting): string => {
+  const { kind, about } = setting;
+  const bounded = kind === 'count' || kind === 'ms' || kind === 'bytes';
   const range = bounded
     ? `${readable(kind, setting.min)} – ${readable(kind, setting.max)}`
     : kind === 'choice'
       ? setting.choices.join(', ')
       : kind;
 
-  return `| \`${name}\`${change === 'live' ? ' (live)' : ''} | ${shown} | ${range} | ${about} |`;
+  return `| ${nameOf(setting)} | ${defaultOf(setting)} | ${range} | ${about} |`;
 };
 
 const tableOf = (settings: readonly Setting[]): string =>
@@ -41,7 +65,8 @@ const tableOf = (settings: readonly Setting[]): string =>
 
 export const settingsDocument = (): string => {
   const common = SETTINGS.filter(({ name }) => COMMON.has(name));
-  const others = SETTINGS.filter(({ name }) => !COMMON.has(name));
+  const others = SETTINGS.filter(({ name }) => !COMMON.has(name) && !INTERNAL.has(name));
+  const internal = SETTINGS.filter(({ name }) => INTERNAL.has(name));
   return `# Settings
 
 Set a node's settings in any of these ways. The first one wins:
@@ -91,5 +116,11 @@ ${tableOf(others.filter((setting) => !isLimitSetting(setting)))}
 Leave these limits and intervals alone unless an error or a measurement points to one. The [glossary](glossary.md) explains their terms. With \`memory\`, [some have other defaults](operations.md#memory).
 
 ${tableOf(others.filter(isLimitSetting))}
+
+## Internal limits
+
+You should not need these. Each is followed by its default; a value that is out of range is refused with the range.
+
+${internal.map(itemOf).join('\n')}
 `;
 };

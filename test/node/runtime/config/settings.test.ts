@@ -166,4 +166,14 @@ settings('settings.md is as `coterie config --markdown` prints it', () => {
   assert.equal(readFileSync(DOCUMENT, 'utf8'), settingsDocument());
 });
 
+settings('the page names every setting once, and its internal limits come last', () => {
+  const [before, internal] = settingsDocument().split('## Internal limits');
+  const namesIn = (text) => [...text.matchAll(/^[|-] `([\w.]+)`/gm)].map(([, name]) => name);
+  assert.ok(namesIn(internal).length > 40);
+  assert.deepEqual(
+    [...namesIn(before), ...namesIn(internal)].sort(),
+    SETTINGS.map(({ name }) => name).sort(),
+  );
+});
+
 settings.run();
