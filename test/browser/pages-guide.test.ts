@@ -195,9 +195,9 @@ guide('the page says that it is offline while it gets no token, and then catches
   assert.ok(await notice.isHidden());
 });
 
-guide("the README's token function outlasts an error page, and logs out on a 401", async () => {
-  const readme = readFileSync(new URL('../../../README.md', import.meta.url), 'utf8');
-  const [, source] = /const token = (.*?\n {2}});/s.exec(readme);
+guide("the page's token function outlasts an error page, and logs out on a 401", async () => {
+  const text = readFileSync(new URL('../../../src/docs/guides/pages.md', import.meta.url), 'utf8');
+  const source = `() => (${/const fetchText = (.*?\n {2}});/s.exec(text)[1]})('/token')`;
   const tab = await ada.tab.context().newPage();
   await tab.goto(`${home}/me`);
   await tab.evaluate(`import('/coterie.js').then(({ connect }) => {
