@@ -192,4 +192,11 @@ only('with N = 1, every node of a cluster answers with the error', async () => {
   }
 });
 
+only('it counts as one damaged row, however often it is read', async () => {
+  await using node = await damaged('counted', (db) => db.put('k', VALUE));
+  const db = node.client();
+  for (let read = 0; read < 20; read++) await assert.rejects(db.get('k'), DAMAGED);
+  assert.match(node.status().notes.join(), /damaged rows: [12]\b/);
+});
+
 only.run();

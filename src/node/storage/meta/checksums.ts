@@ -12,7 +12,7 @@ import { sameBytes, uint32At } from '../../../core/base/bytes.ts';
 import { fnv1aOfBytes } from '../../../core/base/fnv.ts';
 import { byteString, bytesOfString } from '../../../core/base/ids.ts';
 import type { Digest } from '../../../ports/digest.ts';
-import type { Storage, StorageOp, StorageTable } from '../../../ports/storage.ts';
+import type { CommitResult, Storage, StorageOp, StorageTable } from '../../../ports/storage.ts';
 import { decodeCbor, encodeCbor } from '../../../wire/cbor.ts';
 import { BOOK } from './book-store.ts';
 import type { Identity } from './book-store.ts';
@@ -35,7 +35,19 @@ const UNGUARDED = /^(due..|swept|cursors|checksums)$/s;
 /** Throws RangeError if a guarded row of `base` is damaged or missing. */
 export const withChecksums = (base: Storage, digest: Digest): Storage => {
   const checksums = new Checksums(base, digest);
-  return { ...base, commit: (ops, done) => base.commit(checksums.addedTo(ops), done) };
+  /** After a commit has thrown, the checksums count changes that the disk lacks. */
+  let failure: CommitResult | undefined;
+  const commit: Storage['commit'] = (ops, done) => {
+    const failed = failure;
+    if (failed !== undefined) return base.commit([], () => done(failed));
+    try {
+      base.commit(checksums.addedTo(ops), done);
+    } catch (error) {
+      failure = { type: 'failed', reason: String(error) };
+      throw error;
+    }
+  };
+  return { ...base, commit };
 };
 
 class Checksums {

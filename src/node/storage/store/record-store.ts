@@ -125,6 +125,8 @@ export class RecordStore {
   #wanted = false;
   #isChanging = false;
   #corruptFound = 0;
+  /** A damaged only copy stays, and is reported once until it is replaced (A26). */
+  readonly #reported = new Set<Key>();
   #grownBytes = 0;
 
   constructor(parts: RecordStoreParts) {
@@ -197,7 +199,7 @@ export class RecordStore {
     return this.#grownBytes;
   }
 
-  /** Reads that found a row with a wrong checksum. */
+  /** Rows that reads have found damaged. */
   get corruptFound(): number {
     return this.#corruptFound;
   }
@@ -229,6 +231,8 @@ export class RecordStore {
   }
 
   reportDamage({ key, place }: Slot): void {
+    if (this.#reported.has(key)) return;
+    this.#reported.add(key);
     this.#corruptFound += 1;
     this.#parts.trace.log('error', 'record.corrupt', { key, partition: place.partition });
   }
@@ -312,6 +316,7 @@ export class RecordStore {
   ): Row | undefined {
     const { key, place, held } = slot;
     if (held === 'corrupt') this.audit.recountWithout(slot);
+    if (this.#reported.size > 0) this.#reported.delete(key);
     const row =
       stored === 'removed'
         ? undefined

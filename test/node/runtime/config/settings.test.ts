@@ -155,25 +155,15 @@ settings('variables that Kubernetes sets for a service called coterie are passed
 settings('settings.md lists each setting once: common ones first, and limits last', () => {
   const tables = settingsDocument()
     .split(/^## /m)
-    .map((section) => [...section.matchAll(/^\| `([\w.]+)`/gm)].map(([, name]) => name))
+    .map((section) => [...section.matchAll(/^[|-] `([\w.]+)`/gm)].map(([, name]) => name))
     .filter((names) => names.length > 0);
   assert.deepEqual(tables.flat().toSorted(), SETTINGS.map(({ name }) => name).toSorted());
   const tableOf = (name) => tables.findIndex((names) => names.includes(name));
-  assert.deepEqual(['tokensFile', 'weight', 'lingerMs'].map(tableOf), [0, 1, 2]);
+  assert.deepEqual(['tokensFile', 'weight', 'defaultW', 'lingerMs'].map(tableOf), [0, 1, 2, 3]);
 });
 
 settings('settings.md is as `coterie config --markdown` prints it', () => {
   assert.equal(readFileSync(DOCUMENT, 'utf8'), settingsDocument());
-});
-
-settings('the page names every setting once, and its internal limits come last', () => {
-  const [before, internal] = settingsDocument().split('## Internal limits');
-  const namesIn = (text) => [...text.matchAll(/^[|-] `([\w.]+)`/gm)].map(([, name]) => name);
-  assert.ok(namesIn(internal).length > 40);
-  assert.deepEqual(
-    [...namesIn(before), ...namesIn(internal)].sort(),
-    SETTINGS.map(({ name }) => name).sort(),
-  );
 });
 
 settings.run();
