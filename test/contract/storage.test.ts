@@ -391,6 +391,18 @@ platter('a power loss takes what was not synced, also what a crash had left in t
   }
 });
 
+platter('a crash keeps no commit that came after a failed one', () => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const { world, disk, random, start } = bench(seed);
+    const { storage } = start();
+    disk.faults.failing = true;
+    storage.commit(numbered(0), () => disk.crash(random));
+    storage.commit(numbered(1), () => undefined);
+    world.advance(100);
+    assert.equal(start().storage.get('records', numbered(1)[0].key), undefined);
+  }
+});
+
 platter('what the next process could read after a crash outlives a power loss', () => {
   for (let seed = 1; seed <= 20; seed++) {
     const { disk, random, start } = bench(seed);

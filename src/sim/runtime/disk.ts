@@ -55,7 +55,12 @@ type Commit = {
 };
 
 /** Commits of one life of the process, oldest first. Once it has ended they change nothing. */
-type Life = { readonly underWay: Commit[]; closing: (() => void) | undefined };
+type Life = {
+  readonly underWay: Commit[];
+  closing: (() => void) | undefined;
+  /** Why a commit has failed. Those after it are never tried. */
+  failure?: string | undefined;
+};
 
 export class SimDisk {
   readonly faults: DiskFaults = { commitMs: [0.2, 3], freeBytes: 2 ** 40, failing: false };
@@ -82,7 +87,6 @@ export class SimDisk {
     const prefetched = new Set<string>();
     let isClosed = false;
     let lastDue = 0;
-    let failure: string | undefined;
     const endOldest = (): void => {
       if (this.faults.isPoolBusy === true) return void clock.setTimeout(endOldest, POOL_POLL_MS);
       const oldest = life.underWay.shift();
@@ -94,8 +98,8 @@ export class SimDisk {
         '',
         () => 'the bytes of a commit changed before it was done',
       );
-      const failedBefore = failure !== undefined;
-      failure ??= this.#failureOf(ops, tookMs);
+      const failedBefore = life.failure !== undefined;
+      const failure = (life.failure ??= this.#failureOf(ops, tookMs));
       let result: CommitResult = { type: 'durable' };
       if (failure === undefined) this.#apply(ops);
       else {
@@ -180,9 +184,10 @@ export class SimDisk {
 
   /** The process dies, the machine runs on: some of the oldest commits under way survive. */
   crash(random: Random): void {
-    const { underWay } = this.#life;
+    const { underWay, failure } = this.#life;
     const made = random.integer(underWay.length + 1);
-    this.#pageCache.push(...underWay.slice(0, made).map(({ ops }) => ops));
+    if (failure === undefined)
+      this.#pageCache.push(...underWay.slice(0, made).map(({ ops }) => ops));
     this.#endLife();
   }
 
