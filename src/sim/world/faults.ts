@@ -6,7 +6,7 @@ import type { FaultName } from './fault-names.ts';
 import { CALM_NETWORK } from '../runtime/network.ts';
 import { MOVES } from './moves.ts';
 import type { Strike } from './swarm.ts';
-import { SITE_FAULTS } from './sites.ts';
+import { SITE_FAULTS, holdsLastHistory } from './sites.ts';
 import { STRONG_FAULTS } from './strong-faults.ts';
 import { TWIN } from './twins.ts';
 import type { Host, World } from './world.ts';
@@ -284,7 +284,7 @@ export const FAULTS = {
     perSecondMax: 0.06,
     strike: (world, strike) => {
       const host = hostAt(world, strike.where);
-      if (host.gone) return;
+      if (host.gone || holdsLastHistory(world, host)) return;
       world.crash(host, 'power-loss');
       world.wipe(host);
       restartLater(world, host, strike);

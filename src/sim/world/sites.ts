@@ -1,5 +1,6 @@
 /** Faults and moves of whole sites. In a cluster of one site they do nothing. */
 import { DEFAULT_SITE } from '../../core/ring/sites.ts';
+import { loadBook } from '../../node/storage/meta/book-store.ts';
 import type { Fault } from './faults.ts';
 import { operator } from './moves.ts';
 import type { Host, World } from './world.ts';
@@ -69,6 +70,13 @@ export const lastingSites = (world: World): readonly string[] => {
   const founding = new Set(world.hosts.slice(0, world.founders).map(({ site }) => site));
   return [...founding].filter((site) => !world.sitesGivenUp.has(site));
 };
+
+/** Whether the cluster would end with the disk of `host`: no other knows it, and no founder is left. */
+export const holdsLastHistory = (world: World, host: Host): boolean =>
+  lastingSites(world).length === 0 &&
+  world.hosts.every(
+    (other) => other === host || other.gone || loadBook(other.disk.platter).history.length === 0,
+  );
 
 /** The sites that any node sees in the cluster. */
 const sitesSeen = ({ hosts }: World): readonly string[] => [
