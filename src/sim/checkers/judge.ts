@@ -175,11 +175,14 @@ export class OnlineJudge {
     });
   }
 
-  /** Whether a read through `host` has to show `write`, if `r` owners answered it. */
+  /**
+   * Whether a read through `host` has to show `write`, if `r` owners answered it. If the host's turns
+   * are slow, those may all be other nodes (G2).
+   */
   mustShow(host: Host, write: WriteFate, r: number | undefined): boolean {
     if (write.outcome !== 'applied') return false;
     this.#rings.look();
-    if (this.#isHeldBy(host, write)) return true;
+    if (host.clock.workMs === 0 && this.#isHeldBy(host, write)) return true;
     return r !== undefined && this.#isSeenByStrict(write, r, { site: host.site });
   }
 
