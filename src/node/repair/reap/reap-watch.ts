@@ -13,8 +13,8 @@ import type { Clock } from '../../../ports/clock.ts';
 import type { Config } from '../../runtime/config/config.ts';
 import type { PeerClocks } from '../../cluster/peers/peer-clocks.ts';
 import type { DueRows } from '../../storage/indexes/due-rows.ts';
-import type { Place } from '../../storage/rows/stored.ts';
-import type { RecordStore, Slot } from '../../storage/store/record-store.ts';
+import type { Place, Slot } from '../../storage/rows/stored.ts';
+import type { RecordStore } from '../../storage/store/record-store.ts';
 import type { RingView } from '../../runtime/ring/ring-view.ts';
 import { KEY_AT, POSITION_AT } from '../../storage/rows/stored.ts';
 

@@ -62,8 +62,8 @@ import {
 } from './mint-refusals.ts';
 import type { MintRefusal } from './mint-refusals.ts';
 import { hashOfForm } from '../../storage/rows/stored.ts';
-import type { StoredRecord } from '../../storage/rows/stored.ts';
-import type { Handed, RecordStore, Slot } from '../../storage/store/record-store.ts';
+import type { Slot, StoredRecord } from '../../storage/rows/stored.ts';
+import type { Handed, RecordStore } from '../../storage/store/record-store.ts';
 import type { RingView } from '../../runtime/ring/ring-view.ts';
 import type { PeerClocks } from '../../cluster/peers/peer-clocks.ts';
 import { hasOnlyGained } from './mints.ts';

@@ -2,8 +2,8 @@
 import type { NodeId } from '../../../core/base/ids.ts';
 import { MissingSegment } from '../../../core/datatypes/segments/segment.ts';
 import type { PeerClocks } from '../../cluster/peers/peer-clocks.ts';
-import type { RecordStore, Slot } from '../../storage/store/record-store.ts';
-import type { StoredForm, StoredRecord } from '../../storage/rows/stored.ts';
+import type { RecordStore } from '../../storage/store/record-store.ts';
+import type { Slot, StoredForm, StoredRecord } from '../../storage/rows/stored.ts';
 
 type Dependencies = { readonly store: RecordStore; readonly clocks: Pick<PeerClocks, 'nowMs'> };
 

@@ -82,8 +82,6 @@ export type RecordStoreParts = {
   readonly tellBuffer: (event: BufferEvent) => void;
 };
 
-export type { Slot };
-
 /** `placed`: past the write log and the row cache, for rows that come in key order. */
 export type Written = 'logged' | 'placed';
 
