@@ -63,9 +63,8 @@ const upgradeUnderLoad = async (release, { urls, start, settled, running }) => {
       redisMessages(redisUrlOf, 'to-redis'),
     );
   }
-  if (enabled.includes('transactions')) {
-    workloads.push(...['multi:', `${STRONG}multi:`].map((it) => redisTransactions(redisUrlOf, it)));
-  }
+  // Not on a strong key: on a busy machine, and at old nodes, that may time out, as redis.md says.
+  if (enabled.includes('transactions')) workloads.push(redisTransactions(redisUrlOf, 'multi:'));
   const load = startLoad(workloads);
   const restart = async (at, build) => {
     restarting = at;

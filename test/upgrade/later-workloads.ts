@@ -120,9 +120,7 @@ export const redisTransactions = (urlOf, prefix) => ({
     using redis = respClient(urlOf(count));
     const key = `${prefix}${count % 2}`;
     assert.match(await redis.call(['DEL', key]), /^:/);
-    const last = (await pushInOneTransaction(redis, key, 0)).at(-1);
-    // A strong key keeps no long result for the repeat at another proposer (RULES S4).
-    if (!last.includes('RETRY_TOO_OLD')) assert.equal(last, `:${COMMANDS}`);
+    assert.equal((await pushInOneTransaction(redis, key, 0)).at(-1), `:${COMMANDS}`);
     assert.equal(await redis.call(['LLEN', key]), `:${COMMANDS}`);
   },
   check: (reader) => Promise.all([0, 1].map((at) => checkTransactions(reader, prefix + at, 1))),
