@@ -69,8 +69,10 @@ export class SlowReaders {
     const { clock, node } = host;
     const config: Config = { ...scenario.config, ...LIMITS, requestTimeoutMs: TIMEOUT_MS };
     let deleteBy = Infinity;
+    let hasDeleted = false;
     const handle: ClientHandler['handle'] = (request, reply, deadline) => {
       if (request.type === 'operate' && request.commands.some(({ name }) => name === 'del')) {
+        hasDeleted = true;
         const lateMs = clock.monotonicMs() - deleteBy;
         const why = (): string => `a DEL behind slow readers began ${Math.round(lateMs)} ms late`;
         judge.check(() => demand(lateMs <= 0, 'no write begins late', LARGE, why));
@@ -89,7 +91,9 @@ export class SlowReaders {
         if (read !== REFUSAL) return;
         count('large reply refused');
         const why = (): string => `its read found no room, but the DEL answered ${deleted}`;
-        judge.check(() => demand(deleted === REFUSAL, 'no write begins late', LARGE, why));
+        // A slow node may close the connection before it has refused the DEL too (A20).
+        const isRefused = !hasDeleted && (deleted ?? REFUSAL) === REFUSAL;
+        judge.check(() => demand(isRefused, 'no write begins late', LARGE, why));
       });
       call(port, [`lpop ${JOBS} 2`], ([popped]) => {
         const why = (): string => 'a pop of no elements found no room';
