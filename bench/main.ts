@@ -58,6 +58,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   memory: { measures: 'memory of a node at rest', run: () => import('./memory/main.ts') },
   soak: { measures: 'memory and latency under a long load', run: () => import('./soak/main.ts') },
   churn: { measures: 'disk space under short-lived keys', run: () => import('./churn/main.ts') },
+  overwrite: {
+    measures: 'disk space while values of mixed sizes are overwritten',
+    run: () => import('./churn/overwrite.ts'),
+  },
   chaos: {
     measures: 'whether kills, cuts and full disks lose a write',
     run: () => import('./chaos/main.ts'),
