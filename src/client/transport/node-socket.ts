@@ -111,8 +111,8 @@ const socketsWith = (options: ClientOptions): Sockets => ({
 export const nodeSockets: Sockets = socketsWith({});
 
 /**
- * For commands that send the whole data to nodes. As on the links between nodes, a mask of zeros
- * spares both ends a pass over every byte.
+ * For the `coterie` command, which may send the whole data. As on the links between nodes, a mask
+ * of zeros spares both ends a pass over every byte.
  */
 export const unmaskedSockets: Sockets = socketsWith({ generateMask: (mask) => void mask.fill(0) });
 
