@@ -169,7 +169,8 @@ const WRITES: readonly SeedMutant[] = [
       ],
     ],
     invariant: 'convergence',
-    options: { faults: ['cut', 'partition', 'flap', 'network'], keys: 100 },
+    // After a cut the node catches up, which also brings what the hint held (C11).
+    options: { faults: ['network'], keys: 100 },
     needs: ({ hintsOnly, network }) => hintsOnly && network.loss > 0,
   },
   {
