@@ -114,7 +114,7 @@ backups('waits once for a node that falls silent, as long as the others are enou
     await client.admin('features.require', { features: ['streams'] });
     const { code, stdout, stderr } = await cli(['backup', folder], url);
     assert.equal(code, 0, stderr);
-    assert.match(stdout, /^40 records/);
+    assert.match(stdout, /^40 records.*\nno answer from n3: writes that no other node holds/);
     assert.ok(way.lost >= 1 && way.lost <= AT_ONCE, `${way.lost} answers were awaited in vain`);
     const text = readFileSync(join(folder, 'manifest.json'), 'utf8');
     const { files, format, features } = JSON.parse(text) as BackupManifest;

@@ -79,11 +79,11 @@ operator(
       await source.kill('n3');
       await client.put('late', 'write', { dw: 0 });
       await client.close();
-      const taken = await json<{ records: number; incomplete: number[] }>(
+      const taken = await json<{ records: number; incomplete: number[]; skipped: string[] }>(
         ['backup', backup],
         source.urls[0],
       );
-      assert.deepEqual([taken.records, taken.incomplete], [43, []]);
+      assert.deepEqual([taken.records, taken.incomplete, taken.skipped], [43, [], ['n3']]);
       before = await json<Explained>(['explain', 'twice'], source.urls[0]);
       assert.equal(
         (await cli(['backup', backup], source.urls[0])).code,

@@ -4,12 +4,13 @@ import type { Command } from 'commander';
 import type { Client } from '../../client/index.ts';
 import { formatWith } from '../../core/backup/backup.ts';
 import type { BackupFile, BackupManifest } from '../../core/backup/backup.ts';
+import type { Status } from '../../index.ts';
 import { partitionsIn } from './backup-files.ts';
 import { refuseOccupied, writeBackup } from './backup-folder.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
-import { filledSiteOf } from './asked-site.ts';
+import { filledSiteOf, nodesOfSite } from './asked-site.ts';
 import { copyPartition } from './partition-copy.ts';
 import type { PartitionCopy } from './partition-copy.ts';
 import { closeAll, sourcesOf, statusAmong } from './sources.ts';
@@ -21,6 +22,13 @@ import { printable } from '../shared/terminal.ts';
 import { STRONG } from '../../core/ring/features.ts';
 
 type BackupFlags = ConnectionFlags & { readonly partition?: string; readonly partial?: boolean };
+
+/** What the manifest does not say of a backup. `skipped` names the nodes that were not read whole. */
+type Run = {
+  readonly dir: string;
+  readonly site: string | undefined;
+  readonly skipped: readonly string[];
+};
 
 /** How often to reread a partition that moves: its owners may change again meanwhile. */
 const AGAIN_MAX = 16;
@@ -47,7 +55,16 @@ const backUp = async (client: Client, dir: string, flags: BackupFlags): Promise<
   const site = await filledSiteOf(client);
   const strong = await backupOfStrong(client);
   const startedAt = new Date().toISOString();
-  let sources = await sourcesOf(client, flags, await statusAmong(client, []));
+  // Owners can be complete without a write that only a fallback and another owner took.
+  const skipped = new Set<string>();
+  const sourcesIn = async (status: Status): Promise<readonly Source[]> => {
+    const found = await sourcesOf(client, flags, status);
+    for (const { id } of nodesOfSite(status)) {
+      if (!found.some(({ plan }) => plan.node === id)) skipped.add(id);
+    }
+    return found;
+  };
+  let sources = await sourcesIn(await statusAmong(client, []));
   try {
     const { partitions, cluster, n } = sources[0]!.plan;
     const wanted = partitionsIn(flags.partition, partitions);
@@ -57,9 +74,10 @@ const backUp = async (client: Client, dir: string, flags: BackupFlags): Promise<
         await sleep(AGAIN_AFTER_MS);
         const status = await statusAmong(client, sources);
         await closeAll(sources);
-        sources = await sourcesOf(client, flags, status);
+        sources = await sourcesIn(status);
       }
-      const { files, features } = copier;
+      const { files, features, silent } = copier;
+      for (const id of silent) skipped.add(id);
       // An earlier release must not restore strong keys as plain ones.
       if (strong !== undefined) features.add(STRONG);
       return {
@@ -74,27 +92,30 @@ const backUp = async (client: Client, dir: string, flags: BackupFlags): Promise<
         files: files.toSorted((a, b) => a.partition - b.partition),
       };
     });
-    report(dir, site, manifest, flags);
+    report({ dir, site, skipped: [...skipped].sort() }, manifest, flags);
   } finally {
     await closeAll(sources);
   }
 };
 
 const report = (
-  dir: string,
-  site: string | undefined,
+  { dir, site, skipped }: Run,
   { files }: BackupManifest,
   { json }: BackupFlags,
 ): void => {
   const lacking = files.filter(({ complete }) => !complete).map(({ partition }) => partition);
   const records = files.reduce((sum, file) => sum + file.records, 0);
   const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
-  if (json === true) return print({ dir, site, records, bytes, incomplete: lacking });
+  if (json === true) return print({ dir, site, records, bytes, incomplete: lacking, skipped });
   process.stdout.write(printable(`${records} records, ${bytesText(bytes)} in ${dir}\n`));
   if (site !== undefined) {
     process.stdout.write(
       `read from the site ${site}: writes that had not reached it yet are missing\n`,
     );
+  }
+  if (skipped.length > 0) {
+    const line = `no answer from ${skipped.join(', ')}: writes that no other node holds are missing\n`;
+    process.stdout.write(printable(line));
   }
   if (lacking.length > 0) process.stdout.write(`${lacking.length} partitions may lack writes\n`);
 };
@@ -103,6 +124,8 @@ const report = (
 class Copier {
   readonly files: BackupFile[] = [];
   readonly features = new Set<string>();
+  /** The nodes that stopped answering. */
+  readonly silent = new Set<string>();
   readonly #dir: string;
   readonly #acceptsPartial: boolean;
   readonly #progress: Progress;
@@ -160,7 +183,7 @@ class Copier {
     return copy;
   }
 
-  #keep({ file, features }: PartitionCopy): void {
+  #keep({ file, features, silent }: PartitionCopy): void {
     if (!file.complete && !this.#acceptsPartial) {
       throw new CommandFailure(
         `too few owners of partition ${file.partition} answered with a complete copy, so writes may be missing and the backup was not finished; --partial accepts an incomplete backup`,
@@ -169,5 +192,6 @@ class Copier {
     }
     this.files.push(file);
     for (const feature of features) this.features.add(feature);
+    for (const { plan } of silent) this.silent.add(plan.node);
   }
 }
