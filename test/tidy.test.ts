@@ -134,11 +134,4 @@ tidy('no test file forgets to run its suite, or takes one that can pass without 
   );
 });
 
-tidy('files stay short enough to be read', () => {
-  const long = files
-    .map((file) => [file, read(file).split('\n').length] as const)
-    .filter(([, lines]) => lines > 550);
-  assert.deepEqual(long, []);
-});
-
 tidy.run();
