@@ -93,6 +93,24 @@ const SLOWEST_FIRST: readonly string[] = [
   '',
 ];
 
+/** These files need the inspector's page, the browser bundle or the package's types. */
+const FULL_BUILD: readonly string[] = [
+  'browser/',
+  'client/bundle',
+  'interop/',
+  'live/admin',
+  'live/cluster-command',
+  'live/doc-programs',
+  'live/embedded',
+  'live/inspector',
+  'live/security',
+  'packaging',
+  'release/release',
+];
+
+export const needsFullBuild = (name: string): boolean =>
+  FULL_BUILD.some((path) => name.startsWith(path));
+
 export const groupOf = (name: string): string =>
   Object.keys(GROUPS).find((group) => GROUPS[group]!.paths.some((path) => name.startsWith(path)))!;
 

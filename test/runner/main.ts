@@ -2,12 +2,13 @@
  * Runs test files side by side, one process each. It prints each file as it ends, then the failures
  * in full, then the totals, which `.ci/run` reads.
  */
+import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { GROUPS, groupOf, inStartingOrder } from './groups.ts';
+import { GROUPS, groupOf, inStartingOrder, needsFullBuild } from './groups.ts';
 import { settingsFor } from './node-settings.ts';
 import { runFile } from './run-file.ts';
 import type { FileResult } from './run-file.ts';
@@ -44,10 +45,19 @@ const matching = readdirSync(dir, { recursive: true, encoding: 'utf8' })
 const names = inStartingOrder(
   matching.filter((name) => options.group === 'all' || groupOf(name) === options.group),
 );
+const leftOut = matching.filter((name) => !names.includes(name));
+const otherGroups = [...new Set(leftOut.map((name) => `--group ${groupOf(name)}`))].join(' or ');
 if (names.length === 0) {
-  const others = [...new Set(matching.map((name) => `--group ${groupOf(name)}`))];
-  const hint = others.length === 0 ? '' : `; try ${others.join(' or ')}`;
+  const hint = leftOut.length === 0 ? '' : `; try ${otherGroups}`;
   command.error(`no test file matches in the group ${options.group}${hint}`);
+}
+if (filters.length > 0 && leftOut.length > 0) console.log(`More files match with ${otherGroups}`);
+
+// `npm test` has only compiled what had changed.
+if (options.dir === undefined && (filters.length === 0 || names.some(needsFullBuild))) {
+  const cwd = join(dir, '../..');
+  const { status } = spawnSync('npm run --silent build', { cwd, shell: true, stdio: 'inherit' });
+  if (status !== 0) process.exit(status ?? 1);
 }
 
 // The exit handler of run-file.ts then ends the tests that still run.
