@@ -8,7 +8,7 @@ import { launch } from '../launch.ts';
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** The commits that count as released. Each has a folder beside this file's source. */
-export const RELEASES = ['f69e112', '515f42c3', '4064d1e8', '055cc55b', 'd244c345'];
+export const RELEASES = ['f69e112', '515f42c3', '4064d1e8', '055cc55b', 'd244c345', 'd36b020d'];
 
 export const releasesFrom = (first) => RELEASES.slice(RELEASES.indexOf(first));
 

@@ -16,6 +16,7 @@ import { META } from '../../src/node/storage/meta/meta-rows.ts';
 import { decodeCursors } from '../../src/node/repair/streaming/cursors.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { eventually } from '../eventually.ts';
+import { editRows, flipped, rowsOf } from '../live/data-file.ts';
 import { respClient } from '../redis/resp-client.ts';
 import { suite } from '../suite.ts';
 import {
@@ -304,6 +305,17 @@ for (const release of releasesFrom('d244c345')) {
         const replies = await pushInOneTransaction(redis, key, COMMANDS);
         assert.equal(replies.at(-1), `:${2 * COMMANDS}`);
       }
+    }),
+  );
+}
+
+for (const release of releasesFrom('d36b020d')) {
+  promises(`${release}: its checksums still guard the bookkeeping`, () =>
+    inScratch(async (dir, start) => {
+      const dataDir = keptBy(release).unpack('stopped', join(dir, 'n1'));
+      const [row] = await rowsOf(dataDir, 'members');
+      await editRows(dataDir, () => [{ type: 'put', ...row, value: flipped(row.value) }]);
+      await assert.rejects(start('n1'), /fails its checksum/);
     }),
   );
 }

@@ -1,14 +1,13 @@
-/** Catching up, and `coterie status --wait`, beside a node of the last release (RULES C11). */
+/** Catching up, and `coterie status --wait`, beside the last release without it (RULES C11). */
 import * as assert from 'node:assert/strict';
 import { connect } from '../../src/client/index.ts';
 import { eventually } from '../eventually.ts';
-import { RELEASES } from '../release/build.ts';
 import { suite } from '../suite.ts';
 import { buildRelease, today, withCluster } from './clusters.ts';
 
 const catchUp = suite('catching up beside a release');
 
-const commit = RELEASES.at(-1);
+const commit = 'd244c345';
 const release = buildRelease(commit);
 const KEYS = 2000;
 const settings = ['--partitions=16', '--replica-hints-max=10'];

@@ -8,8 +8,8 @@ import { buildRelease, scratch, today } from './clusters.ts';
 
 const checksums = suite('checksums across a rollback');
 
-// Each takes a build, so the oldest and the newest stand for all.
-for (const commit of [RELEASES[0], RELEASES.at(-1)]) {
+// Each takes a build, so the first and the last without checksums, and the newest, stand for all.
+for (const commit of [RELEASES[0], 'd244c345', RELEASES.at(-1)]) {
   checksums(`${commit} compacts, runs and crashes between two upgrades`, async () => {
     const release = buildRelease(commit);
     const dir = join(scratch, `data-${commit}`);

@@ -14,8 +14,8 @@ const check = async (url, options) => {
   await checkSample(db, library, options).finally(() => db.close());
 };
 
-// The commands of restores changed little between them, so the oldest and the newest stand for all.
-for (const commit of [RELEASES[0], RELEASES.at(-1)]) {
+// The first and the last release that restore without pages, and the newest, stand for all.
+for (const commit of [RELEASES[0], 'd244c345', RELEASES.at(-1)]) {
   const release = buildRelease(commit);
   const restore = (build, url, ...args) =>
     build.cli(['restore', join(keptOf(RELEASES[0]), 'backup'), '--url', url, ...args]);
