@@ -1,4 +1,4 @@
-/** The alert rules, run by Prometheus' own promtool on made-up series: only where it is installed. */
+/** The alert rules, run by Prometheus' own promtool on made-up series. */
 import * as assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,7 +9,6 @@ import { suite } from '../suite.ts';
 const alerts = suite('alert rules');
 const RULES = resolve('src/ops/alerts.yaml');
 const NODES = ['n1', 'n2', 'n3', 'n4', 'n5'];
-const hasPromtool = spawnSync('promtool', ['--version']).error === undefined;
 
 /** Each series with its values, one a minute, in promtool's notation. */
 type Series = Readonly<Record<string, string>>;
@@ -19,7 +18,6 @@ const rule = (
   claim: string,
   { alert, series, fires }: { alert: string; series: Series; fires: readonly string[] },
 ): void => {
-  if (!hasPromtool) return;
   alerts(claim, () => {
     const by = fires[0]?.split('=')[0] ?? 'node';
     const firing = `ALERTS{alertname="${alert}",alertstate="firing"}`;
@@ -38,7 +36,8 @@ const rule = (
     try {
       const file = join(dir, 'test.json');
       writeFileSync(file, JSON.stringify({ rule_files: [RULES], tests: [test] }));
-      const { status, stdout, stderr } = spawnSync('promtool', ['test', 'rules', file]);
+      const { error, status, stdout, stderr } = spawnSync('promtool', ['test', 'rules', file]);
+      assert.ifError(error);
       assert.equal(status, 0, `${stdout.toString()}${stderr.toString()}`);
     } finally {
       rmSync(dir, { recursive: true });
