@@ -23,9 +23,11 @@ export class SocketWriter {
   write(parts: readonly Uint8Array[], written: (() => void) | undefined): void {
     const socket = this.#socket;
     if (socket.writableLength === 0) return writeAll(socket, parts, written);
-    this.#waitingWrites += parts.length;
+    // The callback must not refer to `parts`, or it would keep their buffers alive.
+    const count = parts.length;
+    this.#waitingWrites += count;
     writeAll(socket, parts.map(compacted), () => {
-      this.#waitingWrites -= parts.length;
+      this.#waitingWrites -= count;
       written?.();
     });
   }
