@@ -96,7 +96,6 @@ const SLOWEST_FIRST: readonly string[] = [
 /** These files need the inspector's page, the browser bundle or the package's types. */
 const FULL_BUILD: readonly string[] = [
   'browser/',
-  'client/bundle',
   'interop/',
   'live/admin',
   'live/cluster-command',
