@@ -778,6 +778,20 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     needs: withSlowReaders,
   },
   {
+    name: 'a written reply that stays counted (A20)',
+    changes: [['src/redis/pipeline', 'this.#flow.holdReply(-slot.bytes);', '']],
+    invariant: 'memory is returned',
+    options: CALM,
+    needs: withTypedKeys,
+  },
+  {
+    name: 'room that is never released (A20)',
+    changes: [['src/redis/reply-room', 'this.#flow.release(this.#room);', ';']],
+    invariant: 'memory is returned',
+    options: CALM,
+    needs: withTypedKeys,
+  },
+  {
     name: 'a refused DEL of the Redis port that goes on later with a fresh timeout (A17)',
     changes: [
       [

@@ -10,6 +10,8 @@ import { DEFAULT_SITE } from '../../core/ring/sites.ts';
 import type { Digest } from '../../ports/digest.ts';
 import { Baskets } from '../checkers/baskets.ts';
 import type { Basket } from '../checkers/baskets.ts';
+import { servingHosts } from '../checkers/checks.ts';
+import { checkMemoryIsFree } from '../checkers/client-memory.ts';
 import { killForGood, settle, stopAll } from './calm.ts';
 import { FAULTS, endFaults } from '../world/faults.ts';
 import { History } from '../world/history.ts';
@@ -149,6 +151,8 @@ const run = (options: RunOptions): RunResult => {
     settle(stepper, workload, watchers, scenario, paths, digest, settleSide);
     side?.checkFinal(stepper);
     pubsub.checkFinal(stepper);
+    slowReaders.checkFinal(stepper);
+    for (const { id, node } of servingHosts(world)) checkMemoryIsFree(id, node!.budget);
     enter('end');
     stopAll(stepper);
   } catch (error) {

@@ -4,6 +4,7 @@
  */
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
 import { COLLECTIONS } from '../../core/ring/features.ts';
+import type { Node } from '../../node/node.ts';
 import type { Config } from '../../node/runtime/config/config.ts';
 import {
   MemoryBudget,
@@ -15,12 +16,14 @@ import type { RedisPort } from '../../redis/redis-port.ts';
 import { WAITED_TOO_LONG } from '../../redis/requests/failures.ts';
 import type { ClientHandler } from '../../wire/client-messages.ts';
 import { servingHosts } from '../checkers/checks.ts';
+import { checkMemoryIsFree } from '../checkers/client-memory.ts';
 import { demand } from '../runtime/invariants.ts';
 import { pick } from '../runtime/random.ts';
 import type { Host } from '../world/world.ts';
 import { encoded, portAt } from './redis-clients.ts';
 import { SIDE_PREFIX } from './side-workload.ts';
 import type { SideDependencies } from './side-workload.ts';
+import type { Stepper } from './stepper.ts';
 
 const [LARGE, JOBS] = [`${SIDE_PREFIX}large`, `${SIDE_PREFIX}jobs`];
 const READ = `lrange ${LARGE} 0 -1`;
@@ -29,6 +32,7 @@ const ELEMENTS = Array.from({ length: 8 }, (_, at) => `${at}`.padEnd(250, '_')).
 const LIMITS = { clientBufferBytesMax: 5000, allClientsBytesMax: 16_000, valueBytesMax: 500 };
 const READERS = 4;
 const PAUSE_MS_MAX = 6000;
+const READ_MS_MAX = 9000;
 
 /** A small reply gets its room in time only if this is longer than the patience of its queue. */
 const TIMEOUT_MS = 700;
@@ -40,6 +44,8 @@ const hasSlowReaders = (): boolean =>
 export class SlowReaders {
   readonly #dependencies: SideDependencies;
   readonly #random: Random;
+  /** The budgets of the ports that were opened at each node. */
+  readonly #budgets = new WeakMap<Node, MemoryBudget[]>();
   #isEnding = false;
 
   constructor(dependencies: SideDependencies) {
@@ -53,6 +59,16 @@ export class SlowReaders {
 
   end(): void {
     this.#isEnding = true;
+  }
+
+  /** Throws InvariantBroken unless all memory is free once the slowest reader has gone. */
+  checkFinal(stepper: Stepper): void {
+    for (const { id, node } of servingHosts(stepper.world)) {
+      for (const budget of this.#budgets.get(node!) ?? []) {
+        stepper.advanceWhile(READ_MS_MAX, () => budget.heldBytes > 0);
+        checkMemoryIsFree(`a port of ${id} with slow readers`, budget);
+      }
+    }
   }
 
   #keepGoing(): void {
@@ -80,6 +96,7 @@ export class SlowReaders {
       node!.handler.handle(request, reply, deadline);
     };
     const budget = new MemoryBudget(clock, config);
+    this.#budgets.set(node!, [...(this.#budgets.get(node!) ?? []), budget]);
     const port = portAt(host, this.#dependencies, config, { ...node!.handler, handle }, budget);
 
     const beside = (): void => {
@@ -102,7 +119,7 @@ export class SlowReaders {
     };
     call(port, [`rpush ${LARGE} ${ELEMENTS}`], () =>
       call(port, [`ltrim ${LARGE} -8 -1`], () => {
-        const readMs = pick(this.#random, [TIMEOUT_MS / 2, 3 * TIMEOUT_MS, 9000]);
+        const readMs = pick(this.#random, [TIMEOUT_MS / 2, 3 * TIMEOUT_MS, READ_MS_MAX]);
         const readers = Array.from({ length: READERS }, () => slowReader(port));
         clock.setTimeout(beside, TIMEOUT_MS / 4);
         clock.setTimeout(() => readers.forEach((finish) => finish()), readMs);

@@ -83,6 +83,7 @@ export const INVARIANTS = {
   'former owners hold on': 'a former owner deletes a record only when every owner has it on disk',
   bounded: 'coordinators and hints stay below their caps',
   'the nursery empties': 'no coordinator outlives its request',
+  'memory is returned': 'once its clients have gone, no node holds or reserves memory for them',
   'nothing is left running':
     'a stopped node has no timer and nothing unwritten, and an ended watch leaves no subscription',
   'calm reads succeed': 'with all nodes back every key can be read',

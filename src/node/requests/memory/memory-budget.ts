@@ -121,6 +121,17 @@ export class MemoryBudget {
     return bytes;
   }
 
+  /** What all clients hold and reserve, and how many rooms they claim. Without clients, all are 0. */
+  get total(): Required<Usage> & { readonly rooms: number } {
+    return {
+      held: this.heldBytes,
+      reserved: this.#reserved,
+      replies: this.#replies,
+      blocked: this.#blocked,
+      rooms: Object.values(this.rooms).reduce((sum, { size }) => sum + size, 0),
+    };
+  }
+
   get isShort(): boolean {
     return this.heldBytes >= SHORT_FROM * this.bytesMax;
   }

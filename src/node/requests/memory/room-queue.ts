@@ -32,6 +32,11 @@ export class RoomQueue {
     this.#terms = terms;
   }
 
+  /** The number of claims that are granted or waiting. */
+  get size(): number {
+    return this.#granted.size + this.#waiting.size;
+  }
+
   /** Returns undefined if the room cannot be granted at once. */
   tryReserve(bytes: number): Room | undefined {
     if (this.#waiting.size > 0 || !this.#terms.fits(this.#reservedBytes)) return undefined;
