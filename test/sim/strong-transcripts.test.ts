@@ -1,6 +1,6 @@
 /**
  * Compares the protocol of strong keys with the files in `transcripts` (RULES S6, S8).
- * `REWRITE=1 npm test -- strong-transcripts` writes them anew.
+ * `REWRITE=1 npm run test:long -- strong-transcripts` writes them anew.
  */
 import * as assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
