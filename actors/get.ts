@@ -17,6 +17,7 @@
  */
 import { assign, setup } from 'xstate';
 import type { Key, NodeId } from '../src/core/base/ids.ts';
+import { knob } from '../src/core/base/knobs.ts';
 import {
   allAnswered,
   answersLacking,
@@ -39,6 +40,7 @@ import {
 import type { ReadTally } from '../src/core/quorum/read-tally.ts';
 import { reconcile } from '../src/core/quorum/reconcile.ts';
 import type { Reconciled } from '../src/core/quorum/reconcile.ts';
+import { valueBytesIn } from '../src/core/record/record-bytes.ts';
 import { UNLIMITED } from '../src/core/record/record.ts';
 import type { RecordLimits, RecordOfKey } from '../src/core/record/record.ts';
 import type { FailedReply, RequestId } from '../src/wire/peer-messages.ts';
@@ -248,13 +250,25 @@ export const getMachine = setup({
   },
 });
 
-/** Asks the first replica for values and the others for headers; later ones are asked for values. */
-const ask = ({ tally, input }: GetContext, count: number): void => {
+/** Second copies of larger values would fill the links of a node that is late because it is busy. */
+const SECOND_COPY_BYTES_MAX = knob('get.secondCopyBytes', 16 * 1024, [0]);
+
+/**
+ * Asks the first replica for values and the others for headers. Later ones are asked for values,
+ * unless large ones are here already.
+ */
+const ask = ({ tally, input, reconciled }: GetContext, count: number): void => {
   const { ports, request, key } = input;
   const { candidates, asked } = tally;
   const late = asked.length > 0;
+  const hasValues =
+    late &&
+    count > 0 &&
+    reconciled.missing.length === 0 &&
+    valueBytesIn(reconciled.record) > SECOND_COPY_BYTES_MAX.value;
   for (let at = 0; at < count && at < candidates.length; at++) {
-    ports.read(request, key, candidates[at]!, at === 0 || late ? 'with-values' : 'header');
+    const wantsValues = late ? !hasValues : at === 0;
+    ports.read(request, key, candidates[at]!, wantsValues ? 'with-values' : 'header');
   }
 };
 

@@ -93,6 +93,19 @@ gets('fetches the values of a header as soon as those that came are older', () =
   assert.deepEqual(valueIn(replies[0]), new Uint8Array([2]));
 });
 
+gets('asks for no second copy of a large value, and still fetches a newer one', () => {
+  const { world, asked, answer, replies } = coordinator(2);
+  asked();
+  const old = record(1, 'whole');
+  answer(a, { ...old, siblings: [{ ...old.siblings[0], value: new Uint8Array(100_000) }] });
+  world.advance(PATIENCE_MS);
+  assert.deepEqual(asked(), ['read c header']);
+  answer(c, record(2, 'withheld'));
+  assert.deepEqual(asked(), ['read c with-values']);
+  answer(c, record(2, 'whole'));
+  assert.deepEqual(valueIn(replies[0]), new Uint8Array([2]));
+});
+
 gets('fetches at once if whoever sends values has answered, though others have not', () => {
   const { asked, answer } = coordinator(3);
   asked();
