@@ -42,6 +42,8 @@ export type TcpListener = {
 const REFUSED_MAX = 16;
 /** Parts below this mean size cost less to copy than to keep apart, in time and in memory. */
 const COPIED_BYTES = 256;
+/** The memory of a slow client's replies is freed in steps of about this size. */
+const BATCH_BYTES = 1024 * 1024;
 /** Time for all connections to close when the node stops. */
 const LEAVE_TIMEOUT_MS = 500;
 
@@ -101,7 +103,7 @@ const serve = (
 ): void => {
   const sent = (): void => events.sent();
   const received = (bytes: Buffer): void => events.received(bytes);
-  const writer = new SocketWriter(socket);
+  const writer = new SocketWriter(socket, BATCH_BYTES);
   let cut: NodeJS.Timeout | undefined;
   const events = accept({
     remote: `${socket.remoteAddress}:${socket.remotePort}`,
@@ -116,6 +118,7 @@ const serve = (
     end: () => {
       // Closed with unread input, a socket is reset, and the other end may lose what was sent.
       socket.off('data', received).resume();
+      writer.flush();
       socket.end(() => {
         if (!socket.destroyed) cut = setTimeout(() => socket.destroy(), closeTimeoutMs);
       });
