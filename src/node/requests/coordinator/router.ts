@@ -198,11 +198,12 @@ export class Router {
   }
 
   /** Why a request for `key` cannot be taken now, if so. */
-  overload(key: Key): FailedReply | undefined {
+  overload(key: Key, headroom = 0): FailedReply | undefined {
     const { nursery } = this.#parts;
     if (nursery.isFull) return overloaded(nursery.alive);
     const { fingerprint } = this.#parts.ring.placeOf(key);
-    return this.#throttle.refusal(this.#crowds.of(fingerprint), this.#batched.of(fingerprint));
+    const alike = this.#crowds.of(fingerprint);
+    return this.#throttle.refusal(alike, this.#batched.of(fingerprint), headroom);
   }
 
   #isHot(key: Key): boolean {

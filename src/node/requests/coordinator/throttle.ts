@@ -66,13 +66,14 @@ export class Throttle {
   /**
    * The answer to a request that is one too many, at this node or for its key, for which `alike`
    * wait already: a single hot key would fill all the room of a node that is late. The `batched`
-   * among them are cheap, so they only must leave half of the room to other keys.
+   * among them are cheap, so they only must leave half of the room to other keys. This request may
+   * exceed the room by `headroom`.
    */
-  refusal(alike: number, batched = 0): FailedReply | undefined {
+  refusal(alike: number, batched = 0, headroom = 0): FailedReply | undefined {
     const waiting = this.#parts.waiting();
     if (waiting >= this.#peak) this.#peak = waiting + 1;
     if (!this.#isLooking) this.#wake();
-    const isFull = waiting >= this.#room;
+    const isFull = waiting >= this.#room + headroom;
     const most = this.#roomForOneKey;
     const isCrowded = alike - batched >= most || alike >= Math.max(most, this.#room / 2);
     if (isCrowded) this.#crowdedAtMs = this.#lookedMs;
