@@ -89,8 +89,6 @@ export class Pipeline {
   /** How many slots have no result, and how many of them have had to drop one. */
   #unanswered = 0;
   #repeats = 0;
-  /** The size of the last result that could have been large. */
-  #lastValueBytes = Infinity;
   /** The rest of the first slot's reply, once that has been begun. */
   #writing: Slices<void> | undefined;
 
@@ -178,7 +176,9 @@ export class Pipeline {
         slot.room?.release();
         this.#flow.holdReply(-slot.bytes);
         const steps = ENTRY_STEPS + (isList(slot.result) ? 0 : slot.bytes / BYTES_PER_STEP);
-        if (writer !== undefined && !this.#flow.spend(steps)) break;
+        if (writer === undefined) continue;
+        this.#flow.replied();
+        if (!this.#flow.spend(steps)) break;
       }
     } finally {
       // All writers share one buffer, so bytes that stayed there would reach another client.
@@ -202,7 +202,7 @@ export class Pipeline {
   }
 
   get #mayQueue(): boolean {
-    return !this.#queues.isFull && this.#flow.mayReserve(this.#lastValueBytes);
+    return !this.#queues.isFull && this.#flow.mayReserve(this.#queues.lastValueBytes);
   }
 
   #goOn(slot: Slot): void {
@@ -221,6 +221,7 @@ export class Pipeline {
     if (isFirstRun && flow.isTooLate(arrival) && (flow.isLost || changesData(plan)))
       return this.#fill(slot, WAITED_TOO_LONG);
     if (slot.writesKeys && isFirstRun && !this.#mayPassReads(plan)) return;
+    if (isFirstRun && flow.defersReads && !room?.isClaimed && returnsValues(plan)) return;
     if (room?.claim(before === undefined) === false) {
       // Nobody would get the elements of a pop, or the read that a later DEL relies on.
       if (room.isWaiting && flow.isLost) flow.waits.expire();
@@ -360,10 +361,11 @@ export class Pipeline {
   #gather(batch: Batch, index: number, results: readonly Result[]): void {
     const { plan, slot, fold } = batch;
     if (slot.batch !== batch) return this.#flow.advanceSoon();
+    if (plan.parts.length > 1) this.#flow.keyAnswered(index + 1);
     try {
       plan.parts[index]!.commands.forEach((command, at) => {
         this.#parts.statistics.countLookup(command.name, results[at]!);
-        if (hasLargeReply(command)) this.#lastValueBytes = sizeOf(results[at]!);
+        if (hasLargeReply(command)) this.#queues.lastValueBytes = sizeOf(results[at]!);
       });
       if (
         slot.room !== undefined &&
@@ -425,6 +427,11 @@ export class Pipeline {
     return errorOf(`${UNKNOWN} the command crashed`);
   }
 }
+
+const returnsValues = (plan: Plan): boolean =>
+  plan.type === 'keys'
+    ? plan.parts.some(({ commands }) => commands.some(hasLargeReply))
+    : plan.replyBytesMax !== undefined;
 
 const mayShareKey = (a: Plan, b: Plan): boolean => {
   if (a.type !== 'keys' || b.type !== 'keys') return true;

@@ -28,6 +28,11 @@ export class ReplyRoom {
     this.#kind = isRead ? undefined : 'small reply';
   }
 
+  /** Whether it has room, or waits for some. */
+  get isClaimed(): boolean {
+    return this.#room !== undefined;
+  }
+
   /** Whether it stands in a queue, behind other connections. */
   get isWaiting(): boolean {
     return this.#room?.isGranted === false;

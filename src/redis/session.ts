@@ -122,6 +122,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   }
 
   ended(): void {
+    this.#flow.hasInputEnded = true;
     this.quitAfterInput();
   }
 
@@ -213,7 +214,11 @@ export class Session implements ByteStreamEvents, RedisConnection {
     if (!this.#takesCommands || (mayStart && hasLittleInput)) return 'more';
     const awaitsReader =
       (!mayStart || isBehind || this.#pipeline.isWriting) && this.#stream.bufferedBytes() > 0;
-    return awaitsReader && this.access.isAuthenticated ? 'ahead' : 'none';
+    // A client that gets no replies shows its close only at the end of its input.
+    const awaitsOthers =
+      this.isBlocked || this.#flow.waits.turnMs > this.server.config.requestTimeoutMs / 5;
+    const looksForClose = awaitsOthers && this.server.budget.isPlentiful;
+    return (awaitsReader || looksForClose) && this.access.isAuthenticated ? 'ahead' : 'none';
   }
 
   #answer(): void {
@@ -248,9 +253,19 @@ export class Session implements ByteStreamEvents, RedisConnection {
     const isWaiting = this.#command.plan !== undefined || pipeline.isBlocked;
     const heldBytes = (isWaiting ? this.#command.bytes : 0) + (this.transaction?.bytes ?? 0);
     flow.regulate(this.#parser.heldBytes, heldBytes - this.subscriptions.settle());
-    const waiter = flow.awaitsRoom && pipeline.isIdle ? this.#origin : pipeline.waiter;
-    flow.waits.note(waiter?.mark, this.server.config.requestTimeoutMs);
+    flow.waits.note(this.#countedWaiter?.mark, this.server.config.requestTimeoutMs);
     this.#quitIfDue();
+  }
+
+  /**
+   * The input whose wait for room counts now. Unless memory is short, a command waits only for
+   * reservations, which end with their requests. That does not count while a close would be seen.
+   */
+  get #countedWaiter(): Origin | undefined {
+    if (this.#flow.awaitsRoom && this.isIdle) return this.#origin;
+    const { waiter } = this.#pipeline;
+    if (waiter === undefined || this.server.budget.isShort) return waiter;
+    return this.#state === 'serving' && this.#flow.isReading ? undefined : waiter;
   }
 
   /**

@@ -406,7 +406,7 @@ redis('connections with small replies share room for more reads, and each may ha
     client.send(...gets(100));
     return asked.length - before;
   };
-  assert.deepEqual(times(27).map(readsOfNext), [32, ...times(24, 4), 1, 1]);
+  assert.deepEqual(times(19).map(readsOfNext), [32, ...times(16, 4), 1, 1]);
   for (const each of asked) each.answer(null);
   assert.equal(readsOfNext(), 32);
 });

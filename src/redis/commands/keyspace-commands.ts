@@ -93,7 +93,7 @@ const onEach = async (
   const commands = [{ name, args: [] }];
   const run = (index: number): Promise<void> =>
     new Promise((resolve, reject) =>
-      server.requests.operate({ key: keys[index]!, commands }, arrival, (reply) => {
+      server.requests.operate({ key: keys[index]!, commands }, arrival, 'pipelined', (reply) => {
         if (reply.type === 'failed') {
           return reject(new CommandError(failureOf(reply, name === 'del' ? 'write' : 'read').text));
         }

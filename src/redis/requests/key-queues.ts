@@ -1,7 +1,7 @@
 /**
  * Runs the commands of one connection: concurrently across keys, and in order for each key. A key
  * has one operation in flight, and the commands that wait for it travel together in the next,
- * as far as `batches.ts` allows.
+ * as far as `batches.ts` allows. Keys take their turns in the port's window, oldest command first.
  */
 import { marksOf } from '../../core/base/errors.ts';
 import type { Key } from '../../core/base/ids.ts';
@@ -17,6 +17,7 @@ import type { Member } from './batches.ts';
 import { bytesOf, hasLargeReply, isWrite, sumOf } from './command-costs.ts';
 import { WAITED_TOO_LONG, failureOf } from './failures.ts';
 import type { NodeRequests } from './node-requests.ts';
+import type { InFlight } from './request-window.ts';
 
 /** Commands for one key that run with nothing in between. */
 export type KeyCommands = { readonly key: Key; readonly commands: readonly Command[] };
@@ -36,6 +37,8 @@ type Sender = Pick<Member, 'arrival'> & {
 };
 
 type Entry = (Member & Sender) & {
+  /** Counts up in the order of the commands. */
+  readonly number: number;
   readonly weight: number;
   readonly reservedBytes: number;
 };
@@ -44,6 +47,7 @@ type Queue = { readonly key: Key; readonly entries: Entry[] };
 
 export type KeyQueuesLimits = {
   readonly inFlightMax: number;
+  readonly requestTimeoutMs: number;
   readonly valueBytesMax: number;
   readonly replica: { readonly recordBytesMax: number };
   readonly links: { readonly clientFrameBytesMax: number };
@@ -53,16 +57,21 @@ export type KeyQueuesLimits = {
 export const COMMANDS_PER_REQUEST = 8;
 
 export class KeyQueues {
+  /** The size of the last result that could have been large, or Infinity before the first. */
+  lastValueBytes = Infinity;
   readonly #requests: NodeRequests;
   readonly #limits: KeyQueuesLimits;
   readonly #flow: FlowControl;
   readonly #node: KeyFacts;
   /** The keys that have commands waiting or in flight. */
   readonly #queues = new Map<Key, Queue>();
-  /** Those of them that have none in flight. */
-  #ready: Queue[] = [];
+  /** Those of them that have none in flight, in the order of their first commands. */
+  readonly #ready: Queue[] = [];
+  readonly #inFlight: InFlight = { requests: 0, bytes: 0 };
+  #isBusy = false;
+  #added = 0;
   #weight = 0;
-  /** The node has refused a command for overload, so writes of many keys are not whole anyway. */
+  /** A command has waited in vain for a busy node, so even a begun write of many keys ends. */
   #isOverloaded = false;
 
   constructor(requests: NodeRequests, limits: KeyQueuesLimits, node: KeyFacts, flow: FlowControl) {
@@ -74,10 +83,11 @@ export class KeyQueues {
 
   get isFull(): boolean {
     const { inFlightMax, links } = this.#limits;
+    const bytesMax = Math.min(2 * links.clientFrameBytesMax, this.#requests.window.bytesShare);
     return (
       this.#queues.size >= inFlightMax ||
       this.#weight >= inFlightMax * COMMANDS_PER_REQUEST ||
-      this.#flow.requestBytes >= 2 * links.clientFrameBytesMax
+      this.#flow.requestBytes >= bytesMax
     );
   }
 
@@ -90,6 +100,7 @@ export class KeyQueues {
       done,
       arrival,
       isWhole,
+      number: this.#added++,
       weight: commands.length + largeReplies * (COMMANDS_PER_REQUEST - 1),
       bytes: bytesOf(commands),
       largeReplies,
@@ -106,12 +117,28 @@ export class KeyQueues {
     this.#ready.push(queue);
   }
 
-  /** Sends an operation for each key that has commands waiting and none in flight. */
+  /** Sends an operation for each key that has commands waiting and none in flight, in its turn. */
   start(): void {
+    const isBusy = this.#ready.length + this.#inFlight.requests > 0;
+    this.#requests.window.busy += Number(isBusy) - Number(this.#isBusy);
+    this.#isBusy = isBusy;
+    if (this.#ready.length > 0) this.#flow.inStage('route', this.#sendReady);
+  }
+
+  /** The keys that are left go on at the next answer, since the connection has a request under way. */
+  readonly #sendReady = (): void => {
     const ready = this.#ready;
-    if (ready.length === 0) return;
-    this.#ready = [];
-    this.#flow.inStage('route', () => ready.forEach((queue) => this.#send(queue)));
+    while (ready.length > 0 && this.#requests.window.mayStart(this.#inFlight))
+      this.#send(ready.shift()!);
+    // A client that has replies to read would get no further one anyway.
+    this.#flow.waits.noteTurn(ready.length > 0 && !this.#flow.isBehind);
+  };
+
+  /** Replies keep their order, so an old command must not wait behind the keys of later ones. */
+  #makeReady(queue: Queue): void {
+    const { number } = queue.entries[0]!;
+    const before = this.#ready.findLastIndex(({ entries }) => entries[0]!.number < number);
+    this.#ready.splice(before + 1, 0, queue);
   }
 
   #send(queue: Queue): void {
@@ -120,16 +147,22 @@ export class KeyQueues {
     if (entries.length === 0) return void this.#queues.delete(key);
     const sent = entries.splice(0, this.#batchLengthOf(queue));
     const commands = sent.length === 1 ? sent[0]!.commands : sent.flatMap((each) => each.commands);
+    const { window } = this.#requests;
+    const valueBytes = Math.min(this.lastValueBytes, this.#limits.valueBytesMax);
+    const bytes = sumOf(sent, (entry) => entry.bytes + entry.largeReplies * valueBytes);
+    const startedMs = window.start(this.#inFlight, bytes);
     const hear = (reply: OperationReply): void => {
+      window.end(this.#inFlight, bytes, startedMs);
+      const isTurnLate = this.#flow.waits.turnMs >= this.#limits.requestTimeoutMs;
       const results = reply.type === 'failed' ? failuresOf(commands, reply) : reply.results;
-      if (reply.type === 'failed' && hasWaitedInVain(reply)) {
+      if (isTurnLate || (reply.type === 'failed' && hasWaitedInVain(reply))) {
         this.#isOverloaded = true;
         this.#flow.waits.expire();
       }
       const resends = sent.length === 1 ? undefined : resendsOf(sent, reply);
       if (resends !== undefined) entries.unshift(...sent.filter((_, index) => resends[index]));
       if (entries.length === 0) this.#queues.delete(key);
-      else this.#ready.push(queue);
+      else this.#makeReady(queue);
       if (resends === undefined) return this.#answer(sent[0]!, results);
       let at = 0;
       sent.forEach((entry, index) => {
@@ -141,7 +174,8 @@ export class KeyQueues {
       if (!resends.includes(undefined)) this.start();
     };
     const abortsAtLimit = sent.some(isTransaction) && this.#node.hasFeature(TRANSACTIONS);
-    this.#requests.operate({ key, commands, abortsAtLimit }, sent[0]!.arrival, (reply) =>
+    const kind = this.#queues.size === 1 ? 'single' : 'pipelined';
+    this.#requests.operate({ key, commands, abortsAtLimit }, sent[0]!.arrival, kind, (reply) =>
       this.#flow.inStage('answer', () => hear(reply)),
     );
   }

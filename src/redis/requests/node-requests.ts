@@ -22,6 +22,8 @@ import type { OperationReply } from '../../wire/operation-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
 import type { PublishRequest, SubscribeRequest } from '../../wire/pubsub-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
+import { RequestWindow } from './request-window.ts';
+import type { WindowConfig } from './request-window.ts';
 
 export type NodeRequestsParts = {
   readonly handler: ClientHandler;
@@ -29,8 +31,11 @@ export type NodeRequestsParts = {
   readonly stalls: DeadlineClock;
   readonly stages: Stages;
   readonly trace: Trace;
-  readonly config: { readonly requestTimeoutMs: number };
+  readonly config: WindowConfig;
 };
+
+/** A `single` request is all that its client waits for. */
+export type RequestKind = 'single' | 'pipelined';
 
 type Pending = {
   readonly request: OperateRequest | ScanRequest | PublishRequest | SubscribeRequest;
@@ -47,20 +52,24 @@ const ROOM_CHECK_MS = 20;
 const RETRY_AFTER_MS = 100;
 
 export class NodeRequests {
+  readonly window: RequestWindow;
   readonly #parts: NodeRequestsParts;
-  /** Requests that wait for room at this node, in order. */
-  readonly #waiting = new Line<Pending>();
+  /** Requests that wait for room at this node, in order. The two kinds take turns. */
+  readonly #waiting = { single: new Line<Pending>(), pipelined: new Line<Pending>() };
+  #lastResumed: Line<Pending> | undefined;
   #isRoomCheckDue = false;
   #isResuming = false;
 
   constructor(parts: NodeRequestsParts) {
     this.#parts = parts;
+    this.window = new RequestWindow(parts.clock, parts.config);
   }
 
   /** The operation's time starts now, and its stalls at `arrival`. `done` may be called within this call. */
   operate(
     { key, commands, abortsAtLimit }: Pick<OperateRequest, 'key' | 'commands' | 'abortsAtLimit'>,
     arrival: Arrival,
+    kind: RequestKind,
     done: (reply: OperationReply) => void,
   ): void {
     const timeoutMs = this.#parts.config.requestTimeoutMs;
@@ -72,7 +81,7 @@ export class NodeRequests {
       abortsAtLimit,
       timeoutMs,
     } as const;
-    this.#send(request, done as Pending['done'], arrival.deadline(timeoutMs, 'now'));
+    this.#send(request, done as Pending['done'], arrival.deadline(timeoutMs, 'now'), kind);
   }
 
   scan(page: Omit<ScanRequest, 'type' | 'timeoutMs'>): Promise<KeysReply | FailedReply> {
@@ -102,6 +111,7 @@ export class NodeRequests {
     request: Pending['request'],
     done: Pending['done'],
     deadline = new Deadline(this.#parts.stalls, request.timeoutMs),
+    kind: RequestKind = 'single',
   ): void {
     const pending = {
       request,
@@ -111,8 +121,8 @@ export class NodeRequests {
       before: undefined,
       after: undefined,
     };
-    if (this.#waiting.size === 0 && this.#attempt(pending)) return;
-    this.#waiting.add(pending);
+    if (this.#nextLine === undefined && this.#attempt(pending)) return;
+    this.#waiting[kind].add(pending);
     this.#checkRoomLater();
   }
 
@@ -128,7 +138,7 @@ export class NodeRequests {
     let isWithinCall = true;
     let hasRoom = true;
     const hear = (reply: HandledReply): void => {
-      if (!isWithinCall && this.#waiting.size > 0) this.#resumeSoon();
+      if (!isWithinCall && this.#nextLine !== undefined) this.#resumeSoon();
       if (reply.type !== 'failed' || !isPassing(reply)) return done(reply);
       pending.refusal = reply;
       const { sameKey, feature, retryAfterMs = RETRY_AFTER_MS } = reply.details;
@@ -151,8 +161,16 @@ export class NodeRequests {
     return hasRoom;
   }
 
+  /** The line whose turn it is, unless no request waits. */
+  get #nextLine(): Line<Pending> | undefined {
+    const { single, pipelined } = this.#waiting;
+    if (pipelined.size === 0) return single.size === 0 ? undefined : single;
+    return single.size === 0 || this.#lastResumed === single ? pipelined : single;
+  }
+
+  /** The request has already waited behind the pipelines once. */
   #retry(pending: Pending): void {
-    this.#waiting.add(pending);
+    this.#waiting.single.add(pending);
     this.#resumeSoon();
   }
 
@@ -161,9 +179,11 @@ export class NodeRequests {
     this.#isResuming = true;
     this.#parts.stages.add('route', () => {
       this.#isResuming = false;
-      for (let first = this.#waiting.first; first !== undefined; first = this.#waiting.first) {
+      for (let line = this.#nextLine; line !== undefined; line = this.#nextLine) {
+        const first = line.first!;
         if (!this.#attempt(first)) return this.#checkRoomLater();
-        this.#waiting.delete(first);
+        line.delete(first);
+        this.#lastResumed = line;
       }
     });
   }

@@ -95,6 +95,8 @@ export class FlowControl implements Holder {
   awaitsTurn = false;
   /** The session sets it with each write, and it lasts until the client has all replies. */
   owesWrite = false;
+  /** The session sets it when the client sends no more. Such a client may have closed. */
+  hasInputEnded = false;
   readonly waits: RoomWaits;
   readonly #socket: FlowSocket;
   readonly #parts: FlowParts;
@@ -219,6 +221,27 @@ export class FlowControl implements Holder {
     return this.#unreadBytes > FREE_REPLY_BYTES.value;
   }
 
+  /** Whether a further read should wait until the client has caught up, and leave memory to others. */
+  get defersReads(): boolean {
+    return this.isBehind && this.#parts.budget.isContended;
+  }
+
+  /** Call it when a reply has been written. A client that has closed answers that with a reset. */
+  replied(): void {
+    this.waits.noteTurn(false);
+    if (!this.#parts.budget.isShort) this.waits.restart();
+  }
+
+  /**
+   * A command of many keys has no reply for long, so its keys restart the wait for a turn. While a
+   * close would not be seen, only every `inFlightMax`-th does.
+   */
+  keyAnswered(position: number): void {
+    if (this.hasInputEnded) return;
+    if (this.isReading || position % this.#parts.config.inFlightMax === 0)
+      this.waits.noteTurn(false);
+  }
+
   /**
    * Whether one more value may be asked for. One always may, so a GET waits for no other connection.
    * Most values are far smaller than the room reserved for them, so their readers may borrow more.
@@ -227,8 +250,9 @@ export class FlowControl implements Holder {
     if (this.reservedBytes === 0) return true;
     const { budget, config } = this.#parts;
     const [unread, share] = [this.#unreadBytes, config.clientBufferBytesMax / 2];
-    const mayBorrow = unread === 0 && lastValueBytes * config.inFlightMax <= share;
-    const allowed = budget.allowanceOf(this.#usage, share, mayBorrow ? 'may borrow' : 'own share');
+    const isSmall = unread === 0 && lastValueBytes * config.inFlightMax <= share;
+    const values = lastValueBytes === Infinity ? 'unknown' : isSmall ? 'small' : 'large';
+    const allowed = budget.allowanceOf(this.#usage, share, values);
     return unread + this.#replyBytes + this.reservedBytes < allowed;
   }
 
@@ -274,7 +298,8 @@ export class FlowControl implements Holder {
       this.#requestRoom ??= this.reserve('request', bytes);
     }
     const { demand } = this.#owner;
-    const hasRoom = demand === 'ahead' ? !budget.isShort : !this.awaitsRoom;
+    const hasRoom =
+      demand === 'ahead' ? !budget.isShort || (this.isBehind && this.mayStart) : !this.awaitsRoom;
     if (!this.#isLost) this.#setReading(demand !== 'none' && hasRoom);
     this.waits.setHeldUp(!this.isReading || this.#requestRoom !== undefined);
     budget.enforce();
@@ -328,6 +353,7 @@ export class FlowControl implements Holder {
 
   /** Call it when the socket is gone. The input stays counted until `close`. */
   lose(): void {
+    this.hasInputEnded = true;
     this.#isLost = true;
   }
 

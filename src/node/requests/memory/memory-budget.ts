@@ -43,6 +43,9 @@ export type BudgetConfig = Pick<Config, 'clientBufferBytesMax' | 'allClientsByte
 export type ReplyKind = 'small reply' | 'large reply';
 export type RoomKind = 'request' | ReplyKind;
 
+/** The size of the values that a connection has read last. */
+export type ValueSize = 'small' | 'unknown' | 'large';
+
 type Ranked = { readonly holder: Holder; readonly bytes: number; readonly unreadMs: number };
 
 /** A reply up to this size never waits behind a larger one. */
@@ -50,10 +53,21 @@ export const SMALL_REPLY_BYTES = knob('flow.smallReplyBytes', 1024 * 1024, [64, 
 
 /** From this part of the total on, memory is short. */
 const SHORT_FROM = 1 / 2;
+/** From this part on, a client that is behind does not even get its values one by one. */
+const CONTENDED_FROM = SHORT_FROM + 1 / 128;
 /** From this part on, the memory is kept for small replies. */
 const KEPT_FROM = 3 / 4;
 /** From this part on, it is kept for the replies that need no room. */
 const FULL_FROM = 7 / 8;
+/**
+ * A connection reads several values at once until this part is held or reserved. Readers of large
+ * values thus leave room to the others, and all leave room for one value on each connection.
+ */
+const READ_UNTIL: Readonly<Record<ValueSize, number>> = {
+  large: SHORT_FROM,
+  unknown: 5 / 8,
+  small: KEPT_FROM,
+};
 /** A connection may have more than its own share until this part is held or reserved. */
 const BORROW_UNTIL = knob('flow.borrowUntil', 1 / 4, [0]);
 /** Holders are cut off until this part is held, so that not every further byte needs a search. */
@@ -136,6 +150,17 @@ export class MemoryBudget {
     return this.heldBytes >= SHORT_FROM * this.bytesMax;
   }
 
+  /** Whether so little is held that a connection may take more than its share. */
+  get isPlentiful(): boolean {
+    return this.heldBytes < BORROW_UNTIL.value * this.bytesMax;
+  }
+
+  /** Whether connections wait for room, or so much is held and reserved that they would. */
+  get isContended(): boolean {
+    if (this.heldBytes + this.#reserved >= CONTENDED_FROM * this.bytesMax) return true;
+    return Object.values(this.rooms).some((queue) => queue.isContended);
+  }
+
   /** The pool has to call `enforce` when it has grown. */
   addPool(pool: Pool): void {
     this.#pools.push(pool);
@@ -154,12 +179,11 @@ export class MemoryBudget {
   /**
    * Returns how many bytes of replies a holder that uses `own` may have now, unread or in flight.
    */
-  allowanceOf(own: Usage, shareBytes: number, limit: 'own share' | 'may borrow'): number {
+  allowanceOf(own: Usage, shareBytes: number, values: ValueSize): number {
     const others = this.heldBytes + this.#reserved - own.held - own.reserved;
-    const share = Math.min(shareBytes, this.bytesMax - others);
-    return limit === 'own share'
-      ? share
-      : Math.max(share, BORROW_UNTIL.value * this.bytesMax - others);
+    const share = Math.min(shareBytes, READ_UNTIL[values] * this.bytesMax - others);
+    if (values !== 'small') return share;
+    return Math.max(share, BORROW_UNTIL.value * this.bytesMax - others);
   }
 
   /** Returns whether memory is short, and would be if all holders had `heldBytes`. */

@@ -1,4 +1,5 @@
 /** Grants memory to one kind of request or reply, oldest first (RULES A20). */
+import { knob } from '../../../core/base/knobs.ts';
 import type { Clock } from '../../../ports/clock.ts';
 
 /** A room is a reservation of memory for one request or reply, granted or still pending. */
@@ -15,6 +16,7 @@ type Claim = Room & { isGranted: boolean; readonly bytes: number; readonly grant
 
 /** The queue checks this often whether holders have freed memory. */
 const POLL_MS = 10;
+const CONTENDED_MS = knob('flow.contendedMs', 5000, [0]);
 
 export class RoomQueue {
   /** The number of claims that have had to wait so far. */
@@ -24,7 +26,7 @@ export class RoomQueue {
   readonly #waiting = new Set<Claim>();
   readonly #granted = new Set<Claim>();
   #reservedBytes = 0;
-  #sinceMs = 0;
+  #sinceMs = -Infinity;
   #isPolling = false;
 
   constructor(clock: Clock, terms: RoomTerms) {
@@ -35,6 +37,11 @@ export class RoomQueue {
   /** The number of claims that are granted or waiting. */
   get size(): number {
     return this.#granted.size + this.#waiting.size;
+  }
+
+  /** Whether a claim waits, or has waited lately and may be followed by others. */
+  get isContended(): boolean {
+    return this.#waiting.size > 0 || this.#clock.monotonicMs() - this.#sinceMs < CONTENDED_MS.value;
   }
 
   /** Returns undefined if the room cannot be granted at once. */

@@ -1,6 +1,7 @@
 /**
  * Adds up the time that one connection waits for room, since all its later input waits as long,
  * read yet or not (RULES A20). Each input gets a *mark*: the sum when it may have been sent.
+ * It also times the connection's wait for a turn among the other connections.
  */
 import { knob } from '../../../core/base/knobs.ts';
 import type { Clock, Timer } from '../../../ports/clock.ts';
@@ -26,6 +27,9 @@ export class RoomWaits {
   readonly #changed: () => void;
   #endedMs = 0;
   #wait: Wait | undefined;
+  /** The sum at the last restart. The waits before it no longer count. */
+  #restartMark = 0;
+  #turnFromMs: number | undefined;
   /** The sum when input began to gather in the socket. */
   #unreadFrom: number | undefined;
   #drainCheck: Timer | undefined;
@@ -66,9 +70,26 @@ export class RoomWaits {
     this.#endWait();
     if (mark === undefined) return;
     const fromMs = this.#clock.monotonicMs();
-    const leftMs = Math.max(0, limitMs - (this.#endedMs - mark));
+    const leftMs = Math.max(0, limitMs - (this.#endedMs - Math.max(mark, this.#restartMark)));
     const timer = leftMs < Infinity ? this.#clock.setTimeout(this.#timeOut, leftMs) : undefined;
     this.#wait = { mark, fromMs, untilMs: fromMs + leftMs, timer };
+  }
+
+  /** Forgets the waits for room so far, unless they have expired. */
+  restart(): void {
+    if (this.hasExpired) return;
+    this.#endWait();
+    this.#restartMark = this.#endedMs;
+  }
+
+  /** For how long the connection has been waiting for a turn. */
+  get turnMs(): number {
+    return this.#turnFromMs === undefined ? 0 : this.#clock.monotonicMs() - this.#turnFromMs;
+  }
+
+  noteTurn(isWaiting: boolean): void {
+    if (isWaiting) this.#turnFromMs ??= this.#clock.monotonicMs();
+    else this.#turnFromMs = undefined;
   }
 
   /** Tells whether input may be gathering in the socket. */
