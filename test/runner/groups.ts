@@ -137,6 +137,7 @@ export const GROUPS: Readonly<Record<string, Group>> = {
   browser: { paths: ['browser/'], fileSecondsMax: 900 },
   interop: { paths: ['interop/'], fileSecondsMax: 600, installsPackages: true },
   upgrade: { paths: ['upgrade/'], fileSecondsMax: 1200, installsPackages: true },
+  load: { paths: ['load/'], fileSecondsMax: 1800, installsPackages: true },
   long: { paths: LONG, fileSecondsMax: 1200 },
   quick: { paths: [''], fileSecondsMax: 400 },
 };
