@@ -5,12 +5,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { readRecordsFile } from '../../src/cli/backup/backup-files.ts';
 import { copyPartition } from '../../src/cli/backup/partition-copy.ts';
+import { recordFilesIn } from '../../src/cli/backup/records-writer.ts';
 import { CoterieError } from '../../src/core/base/errors.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { rowKey } from '../../src/core/base/row-keys.ts';
 import { decodeRecord } from '../../src/core/record/record-bytes.ts';
 import { shownValues } from '../../src/core/record/record.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
+import { LifeClock } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
 import { NO_LOG, cluster, codeOf, until } from './cluster.ts';
 
@@ -66,7 +68,8 @@ const filled = (config = {}, nodes = 3) => {
     };
     const sources = await Promise.all(world.hosts.filter(({ node }) => node).map(sourceOf));
     sent.clear();
-    const copy = await copyPartition(dir, 0, sources, () => {});
+    const ports = { clock: new LifeClock(world.clock), files: recordFilesIn(dir) };
+    const copy = await copyPartition(ports, 0, sources, () => {});
     const found = new Map();
     for await (const { key, record } of readRecordsFile(join(dir, copy.file.file))) {
       assert.ok(!found.has(key), 'each key comes once');

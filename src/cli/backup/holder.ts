@@ -1,6 +1,6 @@
 /** One node's part in the backup of one partition: what it sends, and how it stood meanwhile. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { nodeDigest } from '../../adapters/node-digest.ts';
+import { pause } from '../../client/api/pause.ts';
 import { keyOfItem } from '../../client/calls/inputs.ts';
 import type { KeyItem } from '../../client/calls/inputs.ts';
 import { CoterieError } from '../../client/index.ts';
@@ -12,6 +12,7 @@ import { LEAVES, NO_HASH, encodeHashes } from '../../core/merkle/merkle.ts';
 import { isSegmentedForm } from '../../core/record/record-bytes.ts';
 import type { SegmentId } from '../../core/record/segment-list.ts';
 import { FEATURES } from '../../core/ring/features.ts';
+import type { Clock } from '../../ports/clock.ts';
 import { ask } from '../admin/operator.ts';
 import { readSegments } from './page-segments.ts';
 import type { Source } from './sources.ts';
@@ -51,12 +52,14 @@ export class Holder {
   /** The cluster features that its pages may need. */
   readonly features: Set<string> = new Set();
   readonly #partition: number;
+  readonly #clock: Clock;
   #reading: Reading | undefined;
   #leaves: Uint8Array | undefined;
 
-  constructor(source: Source, partition: number) {
+  constructor(source: Source, partition: number, clock: Clock) {
     this.source = source;
     this.#partition = partition;
+    this.#clock = clock;
   }
 
   get reading(): Reading {
@@ -103,7 +106,7 @@ export class Holder {
       const page = await (plan.hasPages === true ? this.#askPage(args) : this.#askRows(args));
       const rows = page.lacksSegments ? rowsIn(page) : [];
       const isWhole = await readSegments(client, rows, segments);
-      if (page.restMs > 0) await sleep(page.restMs);
+      if (page.restMs > 0) await pause(this.#clock, page.restMs);
       if (!page.lacksSegments) return page;
       if (!isWhole) continue;
       const bundles = rows.map(({ key, record }) => ({
@@ -119,9 +122,9 @@ export class Holder {
   async #askPage(args: Arguments): Promise<SentPage> {
     const { min, max, aimMs } = PAGE_BYTES;
     const bytesMax = this.source.pageBytes ?? min;
-    const askedAtMs = performance.now();
+    const askedAtMs = this.#clock.monotonicMs();
     const page = await this.#ask<BackupPage>('backup.page', { ...args, bytesMax });
-    const growth = Math.min(2, aimMs / (performance.now() - askedAtMs));
+    const growth = Math.min(2, aimMs / (this.#clock.monotonicMs() - askedAtMs));
     this.source.pageBytes = Math.min(max, Math.max(min, Math.ceil(bytesMax * growth)));
     return page;
   }

@@ -2,21 +2,18 @@
  * Copies one partition into its file (RULES C12). One complete owner, the primary, sends all its
  * rows. The other holders send only what those may lack, which is merged in a second pass.
  */
-import { rename, rm } from 'node:fs/promises';
-import { join } from 'node:path';
 import { nodeDigest } from '../../adapters/node-digest.ts';
 import { encodeEntries, fileNameOf, meetsEveryWrite } from '../../core/backup/backup.ts';
 import type { BackupFile } from '../../core/backup/backup.ts';
 import { ALL_LEAVES, runsOf } from '../../core/merkle/leaf-runs.ts';
 import type { LeafRun } from '../../core/merkle/leaf-runs.ts';
 import { decodeLeaves } from '../../core/merkle/merkle.ts';
-import { readRecordBatches } from './backup-files.ts';
+import type { Clock } from '../../ports/clock.ts';
 import { Holder, rowsIn } from './holder.ts';
 import type { Page } from './holder.ts';
 import { mergedRows } from './merged-rows.ts';
 import type { RowBatches } from './merged-rows.ts';
-import { writeRecordsFile } from './records-writer.ts';
-import type { Entries } from './records-writer.ts';
+import type { Entries, RecordFiles } from './records-writer.ts';
 import type { Source } from './sources.ts';
 
 export type PartitionCopy = {
@@ -32,16 +29,18 @@ export type PartitionCopy = {
 /** Hears of the pages that make up the bulk of the file. */
 export type PageCopied = (page: Entries & Pick<Page, 'reach'>) => void;
 
-/** Writes the partition's file into `dir`, in place of an earlier one. */
+export type CopyPorts = { readonly clock: Clock; readonly files: RecordFiles };
+
+/** Writes the partition's file, in place of an earlier one. */
 export const copyPartition = async (
-  dir: string,
+  { clock, files }: CopyPorts,
   partition: number,
   sources: readonly Source[],
   copied: PageCopied,
 ): Promise<PartitionCopy> => {
   const holders = sources
     .filter(({ plan }) => plan.held.includes(partition) || plan.owned.includes(partition))
-    .map((source) => new Holder(source, partition));
+    .map((source) => new Holder(source, partition, clock));
   await Promise.all(holders.map((holder) => holder.askForLeaves()));
   const complete = holders.filter(({ isComplete }) => isComplete);
   const primary = complete[partition % complete.length];
@@ -62,15 +61,12 @@ export const copyPartition = async (
     });
 
   const file = fileNameOf(partition);
-  const path = join(dir, file);
-  let written = await writeRecordsFile(path, primaryPages(), () => otherRows().length === 0);
+  let written = await files.write(file, primaryPages(), () => otherRows().length === 0);
   const others = otherRows();
   if (others.length > 0) {
-    const first = `${path}.part`;
-    await rename(path, first);
-    const rows = mergedRows([readRecordBatches(first), ...others]);
-    written = await writeRecordsFile(path, entriesOf(rows, primary ? undefined : copied));
-    await rm(first);
+    written = await files.rewrite(file, (rows) =>
+      entriesOf(mergedRows([rows, ...others]), primary ? undefined : copied),
+    );
   }
 
   const readings = holders.map(({ reading }) => reading);

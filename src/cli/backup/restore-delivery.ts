@@ -1,9 +1,10 @@
 /** Sends one batch of a restore until enough owners have it on disk (RULES C13). */
-import { setTimeout as sleep } from 'node:timers/promises';
+import { pause } from '../../client/api/pause.ts';
 import { CoterieError } from '../../client/index.ts';
 import { hasPage, holdersIn, restoredUnder } from '../../core/backup/restore-quorum.ts';
 import type { Quorum, Receipt } from '../../core/backup/restore-quorum.ts';
 import type { RingOwners } from '../../node/clients/admin/operator-commands.ts';
+import type { Clock } from '../../ports/clock.ts';
 import { ownersOf } from '../admin/ring.ts';
 import type { Batch } from './restore-batches.ts';
 import { reasonOf } from './restore-nodes.ts';
@@ -40,8 +41,7 @@ class Attempts {
   #firstFailedMs: number | undefined;
 
   /** Notes that an attempt has failed, and tells whether another may follow. */
-  mayGoOn(timeoutMs: number): boolean {
-    const nowMs = performance.now();
+  mayGoOn(nowMs: number, timeoutMs: number): boolean {
     this.#firstFailedMs ??= nowMs;
     const isOverloaded = [...this.errors.values()].some(({ code }) => code === 'OVERLOADED');
     const patienceMs = isOverloaded ? OVERLOADED_MS_MAX : TIMEOUTS_MAX * timeoutMs;
@@ -51,13 +51,21 @@ class Attempts {
 
 export class Delivery {
   readonly #nodes: RestoreNodes;
+  readonly #clock: Clock;
   readonly #quorum: Quorum;
   readonly #timeoutMs: number;
   /** For each partition, the owners and newcomers that some node has named last. */
   readonly #holders: (readonly string[])[];
 
-  constructor(nodes: RestoreNodes, ring: RingOwners, quorum: Quorum, timeoutMs: number) {
+  constructor(
+    nodes: RestoreNodes,
+    clock: Clock,
+    ring: RingOwners,
+    quorum: Quorum,
+    timeoutMs: number,
+  ) {
     this.#nodes = nodes;
+    this.#clock = clock;
     this.#quorum = quorum;
     this.#timeoutMs = timeoutMs;
     this.#holders = ring.owners.map(holdersIn);
@@ -75,11 +83,12 @@ export class Delivery {
       if (delivered !== undefined) return delivered;
       const refusal = [...attempts.errors.values()].find(isAboutRows);
       if (refusal !== undefined) return { type: 'refused', reason: refusal.message };
-      if (!attempts.mayGoOn(this.#timeoutMs)) throw this.#failure(batch, attempts);
+      const nowMs = this.#clock.monotonicMs();
+      if (!attempts.mayGoOn(nowMs, this.#timeoutMs)) throw this.#failure(batch, attempts);
       const ring = await this.#nodes.askAny((client) => ownersOf(client, undefined, partition));
       if (ring?.owners[0] !== undefined) this.#holders[partition] = holdersIn(ring.owners[0]);
       this.#nodes.recall(this.#holders[partition]!);
-      await sleep(PAUSE_MS);
+      await pause(this.#clock, PAUSE_MS);
     }
   }
 

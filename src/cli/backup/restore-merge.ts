@@ -10,6 +10,7 @@ import type { ConnectionFlags } from '../data/data.ts';
 import { Progress } from '../shared/progress.ts';
 import { printable } from '../shared/terminal.ts';
 import { filledSiteOf } from './asked-site.ts';
+import { accessThrough } from './cluster-access.ts';
 import { BATCH_BYTES, Batches } from './restore-batches.ts';
 import type { Batch } from './restore-batches.ts';
 import { Delivery } from './restore-delivery.ts';
@@ -21,6 +22,7 @@ const BATCHES_IN_FLIGHT = 8;
 /** The client's default. */
 const TIMEOUT_MS = 5000;
 
+type RowSource = Pick<RestoreSource, 'batches' | 'refuse'>;
 type Missed = { readonly node: string; readonly reason: string; records: number };
 
 export const mergeBackup = async (
@@ -34,9 +36,10 @@ export const mergeBackup = async (
   const hasStrong = await prepareStrongKeys(client, flags, strong);
   if (features !== undefined) await ask(client, 'features.require', { features });
   const batches = new Batches(ring.partitions, await strongTestOf(client));
-  const nodes = new RestoreNodes(client, flags, features);
+  const access = accessThrough(client, flags);
+  const nodes = new RestoreNodes(access, features);
   const timeoutMs = flags.timeout ?? TIMEOUT_MS;
-  const delivery = new Delivery(nodes, ring, await restorePlanOf(client), timeoutMs);
+  const delivery = new Delivery(nodes, access.clock, ring, await restorePlanOf(client), timeoutMs);
   const merge = new Merge(source, delivery, new Progress('records', source.total, !flags.json));
   try {
     await nodes.open();
@@ -75,18 +78,18 @@ export const mergeBackup = async (
 };
 
 /** Reads the backup while a few batches are under way, and counts what became of them. */
-class Merge {
+export class Merge {
   records = 0;
   newer = 0;
   readonly missed = new Map<string, Missed>();
-  readonly #source: RestoreSource;
+  readonly #source: RowSource;
   readonly #delivery: Delivery;
   readonly #progress: Progress;
   /** None of these rejects: a failure goes to `#failures`. */
   readonly #inFlight = new Set<Promise<unknown>>();
   readonly #failures: unknown[] = [];
 
-  constructor(source: RestoreSource, delivery: Delivery, progress: Progress) {
+  constructor(source: RowSource, delivery: Delivery, progress: Progress) {
     this.#source = source;
     this.#delivery = delivery;
     this.#progress = progress;

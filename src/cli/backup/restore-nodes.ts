@@ -7,10 +7,9 @@ import type { Client } from '../../client/index.ts';
 import { PAGE_FORM } from '../../core/backup/restore-quorum.ts';
 import type { Status } from '../../index.ts';
 import type { RestorePlan } from '../../node/clients/backup/restore-pages.ts';
-import { reachNode } from '../admin/node-clients.ts';
 import { ask, statusOf } from '../admin/operator.ts';
-import type { ConnectionFlags } from '../data/data.ts';
 import { nodesOfSite } from './asked-site.ts';
+import type { ClusterAccess } from './cluster-access.ts';
 
 export type RestoreNode = {
   readonly id: string;
@@ -40,17 +39,15 @@ export const restorePlanOf = async (client: Client): Promise<RestorePlan> => {
 export const reasonOf = ({ code, message }: CoterieError): string => `${code}: ${message}`;
 
 export class RestoreNodes {
-  readonly #asked: Client;
-  readonly #flags: ConnectionFlags;
+  readonly #access: ClusterAccess;
   readonly #features: readonly string[] | undefined;
   readonly #present = new Map<string, RestoreNode>();
   readonly #absent = new Map<string, Absence>();
   readonly #reaching = new Map<string, Promise<void>>();
 
   /** `features` are those that the backup needs. */
-  constructor(asked: Client, flags: ConnectionFlags, features: readonly string[] | undefined) {
-    this.#asked = asked;
-    this.#flags = flags;
+  constructor(access: ClusterAccess, features: readonly string[] | undefined) {
+    this.#access = access;
     this.#features = features;
   }
 
@@ -60,7 +57,7 @@ export class RestoreNodes {
 
   /** Connects to the nodes of the site. */
   async open(): Promise<void> {
-    const status = await statusOf(this.#asked);
+    const status = await statusOf(this.#access.client);
     await Promise.all(nodesOfSite(status).map(({ id }) => this.#reach(id, status)));
   }
 
@@ -69,7 +66,7 @@ export class RestoreNodes {
     for (const id of ids.filter((each) => !this.#present.has(each))) {
       const absence = this.#absent.get(id);
       if (absence === undefined) await this.#reach(id);
-      else if (performance.now() - absence.sinceMs > ASIDE_MS) void this.#reach(id);
+      else if (this.#access.clock.monotonicMs() - absence.sinceMs > ASIDE_MS) void this.#reach(id);
     }
     return ids.flatMap((id) => this.#present.get(id) ?? []);
   }
@@ -93,7 +90,7 @@ export class RestoreNodes {
 
   /** The first answer of a few nodes, since the one that was named may have died. */
   async askAny<T>(question: (client: Client) => Promise<T>): Promise<T | undefined> {
-    const clients = [this.#asked, ...this.present.map(({ client }) => client)];
+    const clients = [this.#access.client, ...this.present.map(({ client }) => client)];
     return Promise.any(clients.slice(0, ASKED_AT_ONCE).map(question)).catch(() => undefined);
   }
 
@@ -121,7 +118,7 @@ export class RestoreNodes {
     const node = status.nodes.find((each) => each.id === id);
     if (node === undefined || node.state === 'removed') return 'no member any more';
     if (node.health === 'down') return 'down';
-    const reached = await reachNode(this.#asked, this.#flags, status.cluster, node);
+    const reached = await this.#access.reach(status.cluster, node);
     if ('unreachable' in reached) return reached.unreachable;
     const { client } = reached;
     try {
@@ -138,6 +135,6 @@ export class RestoreNodes {
   }
 
   #noteAbsent(id: string, reason: string): void {
-    this.#absent.set(id, { reason, sinceMs: performance.now() });
+    this.#absent.set(id, { reason, sinceMs: this.#access.clock.monotonicMs() });
   }
 }

@@ -2,12 +2,10 @@
 import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { Status } from '../../index.ts';
-import { reachNode } from '../admin/node-clients.ts';
 import { ask, statusOf } from '../admin/operator.ts';
-import type { ConnectionFlags } from '../data/data.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
-import { note } from '../shared/terminal.ts';
 import { nodesOfSite } from './asked-site.ts';
+import type { ClusterAccess } from './cluster-access.ts';
 
 type Plan = {
   readonly node: string;
@@ -29,39 +27,59 @@ export type Source = {
   pageBytes?: number;
 };
 
-export const closeAll = async (sources: readonly Source[]): Promise<void> => {
-  await Promise.all(sources.map(({ client }) => client.close('now')));
-};
-
 /** The first status that comes. The node that the command was given may have died meanwhile. */
 export const statusAmong = (client: Client, sources: readonly Source[]): Promise<Status> => {
   const own = statusOf(client);
   return Promise.any([own, ...sources.map((each) => statusOf(each.client))]).catch(() => own);
 };
 
-/** A client of each node of the site that answers, with what it holds. */
-export const sourcesOf = async (
-  client: Client,
-  flags: ConnectionFlags,
-  status: Status,
-): Promise<readonly Source[]> => {
-  const asked = await Promise.all(
-    nodesOfSite(status).map(async (node): Promise<Source | string> => {
-      const { id } = node;
-      const reached = await reachNode(client, flags, status.cluster, node);
-      if ('unreachable' in reached) return `${id}: ${reached.unreachable}`;
-      const own = reached.client;
-      try {
-        return { plan: await ask<Plan>(own, 'backup.plan'), client: own };
-      } catch (error) {
-        await own.close('now');
-        if (!(error instanceof CoterieError)) throw error;
-        return `${id}: ${error.message}`;
-      }
-    }),
-  );
-  for (const silent of asked) if (typeof silent === 'string') note(`skipped a node: ${silent}`);
-  const sources = asked.filter((each) => typeof each === 'object');
-  if (sources.length === 0) throw new CommandFailure('no node answered', EXIT.refused);
-  return sources;
-};
+/** Keeps a client of each node of the site that answers, with what it holds. */
+export class Sources {
+  /** The nodes that were not read whole. Complete owners may lack a write that only those took. */
+  readonly skipped: Set<string> = new Set();
+  readonly #access: ClusterAccess;
+  readonly #note: (message: string) => void;
+  #all: readonly Source[] = [];
+
+  /** `note` tells the operator why a node is skipped. */
+  constructor(access: ClusterAccess, note: (message: string) => void) {
+    this.#access = access;
+    this.#note = note;
+  }
+
+  get all(): readonly Source[] {
+    return this.#all;
+  }
+
+  /** Connects to the present nodes, in place of earlier ones. Throws a failure if none answers. */
+  async open(): Promise<void> {
+    const status = await statusAmong(this.#access.client, this.#all);
+    await this.close();
+    const nodes = nodesOfSite(status);
+    const asked = await Promise.all(nodes.map((node) => this.#connect(status.cluster, node)));
+    for (const each of asked) if (typeof each === 'string') this.#note(`skipped a node: ${each}`);
+    this.#all = asked.filter((each) => typeof each === 'object');
+    if (this.#all.length === 0) throw new CommandFailure('no node answered', EXIT.refused);
+    for (const { id } of nodes) {
+      if (!this.#all.some(({ plan }) => plan.node === id)) this.skipped.add(id);
+    }
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#all.map(({ client }) => client.close('now')));
+  }
+
+  /** The source, or why the node is none. */
+  async #connect(cluster: string, node: Status['nodes'][number]): Promise<Source | string> {
+    const reached = await this.#access.reach(cluster, node);
+    if ('unreachable' in reached) return `${node.id}: ${reached.unreachable}`;
+    const { client } = reached;
+    try {
+      return { plan: await ask<Plan>(client, 'backup.plan'), client };
+    } catch (error) {
+      await client.close('now');
+      if (!(error instanceof CoterieError)) throw error;
+      return `${node.id}: ${error.message}`;
+    }
+  }
+}
