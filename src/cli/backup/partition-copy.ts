@@ -1,13 +1,14 @@
 /**
  * Copies one partition into its file (RULES C12). One complete owner, the primary, sends all its
- * rows. The other holders send only what those may lack, which is merged in a second pass.
+ * rows. The other holders send only what those may lack, which is merged in a second pass. A
+ * third pass adds what fallbacks and former owners have handed over to the owners meanwhile.
  */
 import { nodeDigest } from '../../adapters/node-digest.ts';
 import { encodeEntries, fileNameOf, meetsEveryWrite } from '../../core/backup/backup.ts';
 import type { BackupFile } from '../../core/backup/backup.ts';
 import { ALL_LEAVES, runsOf } from '../../core/merkle/leaf-runs.ts';
 import type { LeafRun } from '../../core/merkle/leaf-runs.ts';
-import { decodeLeaves } from '../../core/merkle/merkle.ts';
+import { NO_HASH, decodeLeaves } from '../../core/merkle/merkle.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { Holder, rowsIn } from './holder.ts';
 import type { Page } from './holder.ts';
@@ -62,12 +63,12 @@ export const copyPartition = async (
 
   const file = fileNameOf(partition);
   let written = await files.write(file, primaryPages(), () => otherRows().length === 0);
-  const others = otherRows();
-  if (others.length > 0) {
-    written = await files.rewrite(file, (rows) =>
-      entriesOf(mergedRows([rows, ...others]), primary ? undefined : copied),
-    );
-  }
+  const mergeIn = async (more: readonly RowBatches[], heard?: PageCopied): Promise<void> => {
+    if (more.length === 0) return;
+    written = await files.rewrite(file, (rows) => entriesOf(mergedRows([rows, ...more]), heard));
+  };
+  await mergeIn(otherRows(), primary ? undefined : copied);
+  await mergeIn(await rowsHandedOver(holders));
 
   const readings = holders.map(({ reading }) => reading);
   const answering = holders.filter(({ isSilent }) => !isSilent);
@@ -96,6 +97,34 @@ const runsLacking = (
   if (unaccounted.size === 0 && Buffer.compare(leaves, primary.leaves!) === 0) return [];
   const [sent, held] = [decodeLeaves(primary.leaves!), decodeLeaves(leaves)];
   return runsOf(held, (leaf) => held[leaf] !== sent[leaf] || unaccounted.has(leaf));
+};
+
+/**
+ * A node that is no owner deletes a row once all owners have it (RULES C6). That may happen after
+ * they were read and before it is, so they are asked again.
+ */
+const rowsHandedOver = async (holders: readonly Holder[]): Promise<readonly RowBatches[]> => {
+  const others = holders.filter(({ isComplete, isSilent }) => !isComplete && !isSilent);
+  if (others.length === 0) return [];
+  const owners = holders.filter(({ isComplete }) => isComplete);
+  const runs = await Promise.all(owners.map((owner) => runsReceived(owner, others)));
+  return owners.flatMap((owner, at) => (runs[at]!.length === 0 ? [] : [rowsOf(owner, runs[at]!)]));
+};
+
+/** The leaves of `owner` that have changed since it told them, and in which `others` differed. */
+const runsReceived = async (
+  owner: Holder,
+  others: readonly Holder[],
+): Promise<readonly LeafRun[]> => {
+  if (owner.leaves === undefined) return ALL_LEAVES;
+  const before = decodeLeaves(owner.leaves);
+  await owner.askForLeaves();
+  if (!owner.isComplete) return [];
+  const now = decodeLeaves(owner.leaves);
+  const held = others.map(({ leaves }) => leaves && decodeLeaves(leaves));
+  const mayDiffer = (leaf: number): boolean =>
+    held.some((each) => each === undefined || ![NO_HASH, before[leaf]].includes(each[leaf]));
+  return runsOf(now, (leaf) => now[leaf] !== before[leaf] && mayDiffer(leaf));
 };
 
 async function* rowsOf(holder: Holder, runs: readonly LeafRun[]): RowBatches {
