@@ -7,12 +7,14 @@ import { reachNode } from '../admin/node-clients.ts';
 import type { Reached } from '../admin/node-clients.ts';
 import type { ConnectionFlags } from '../data/data.ts';
 
+export type NodeAddress = Pick<Status['nodes'][number], 'id' | 'address'>;
+
 export type ClusterAccess = {
   /** The client of the node that the command was given. */
   readonly client: Client;
   readonly clock: Clock;
   /** Connects to one node of the cluster with that id. */
-  reach(cluster: string, node: Status['nodes'][number]): Promise<Reached>;
+  reach(cluster: string, node: NodeAddress): Promise<Reached>;
 };
 
 export const accessThrough = (client: Client, flags: ConnectionFlags): ClusterAccess => ({

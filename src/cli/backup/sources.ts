@@ -5,7 +5,7 @@ import type { Status } from '../../index.ts';
 import { ask, statusOf } from '../admin/operator.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { nodesOfSite } from './asked-site.ts';
-import type { ClusterAccess } from './cluster-access.ts';
+import type { ClusterAccess, NodeAddress } from './cluster-access.ts';
 
 type Plan = {
   readonly node: string;
@@ -18,6 +18,8 @@ type Plan = {
   readonly complete: readonly number[];
   /** Whether it knows `backup.tree` and `backup.page`. Earlier releases do not say. */
   readonly hasPages?: boolean;
+  /** The nodes of its site that may hold records. Earlier releases do not say. */
+  readonly nodes?: readonly NodeAddress[];
 };
 
 export type Source = {
@@ -55,14 +57,24 @@ export class Sources {
   async open(): Promise<void> {
     const status = await statusAmong(this.#access.client, this.#all);
     await this.close();
-    const nodes = nodesOfSite(status);
-    const asked = await Promise.all(nodes.map((node) => this.#connect(status.cluster, node)));
-    for (const each of asked) if (typeof each === 'string') this.#note(`skipped a node: ${each}`);
-    this.#all = asked.filter((each) => typeof each === 'object');
+    const known = new Set(status.nodes.map(({ id }) => id));
+    // The status lacks leavers that own nothing any more, and members that its node has not heard of.
+    const connectAll = async (nodes: readonly NodeAddress[]): Promise<readonly Source[]> => {
+      for (const { id } of nodes) known.add(id);
+      const found = nodes.map(async (node): Promise<readonly Source[]> => {
+        const source = await this.#connect(status.cluster, node);
+        if (typeof source === 'string') {
+          this.skipped.add(node.id);
+          this.#note(`skipped a node: ${source}`);
+          return [];
+        }
+        const further = source.plan.nodes?.filter(({ id }) => !known.has(id)) ?? [];
+        return [source, ...(await connectAll(further))];
+      });
+      return (await Promise.all(found)).flat();
+    };
+    this.#all = await connectAll(nodesOfSite(status));
     if (this.#all.length === 0) throw new CommandFailure('no node answered', EXIT.refused);
-    for (const { id } of nodes) {
-      if (!this.#all.some(({ plan }) => plan.node === id)) this.skipped.add(id);
-    }
   }
 
   async close(): Promise<void> {
@@ -70,7 +82,7 @@ export class Sources {
   }
 
   /** The source, or why the node is none. */
-  async #connect(cluster: string, node: Status['nodes'][number]): Promise<Source | string> {
+  async #connect(cluster: string, node: NodeAddress): Promise<Source | string> {
     const reached = await this.#access.reach(cluster, node);
     if ('unreachable' in reached) return `${node.id}: ${reached.unreachable}`;
     const { client } = reached;

@@ -84,6 +84,17 @@ copies('nor is a write that an owner hands over as it leaves', async () => {
   assert.deepEqual(await outcome(), WHOLE);
 });
 
+copies('a leaver that owns nothing any more is read, or else named', async () => {
+  const { world, owners, other, outcome, writeOnlyAt } = setUp(4);
+  const { node } = owners[0];
+  writeOnlyAt(other);
+  node.changeMembership({ type: 'leave', node: other.id });
+  until(world, 'it owns nothing', () => !node.ringView.nodes().includes(other.id));
+  assert.deepEqual(await outcome(), WHOLE);
+  world.crash(other);
+  assert.deepEqual(await outcome(), { keys: [], skipped: [other.id] });
+});
+
 copies('a partition that has moved is read again from its new owner', async () => {
   const { owners, other, outcome, write, beforeFirst, awaitHandOver } = setUp(2, { n: 1 });
   write(owners[0], 1);

@@ -34,7 +34,7 @@ import { featuresOfReader, featuresUsedBy } from './row-features.ts';
 
 export type BackupParts = {
   readonly self: NodeId;
-  readonly map: Pick<ClusterMap, 'cluster'>;
+  readonly map: Pick<ClusterMap, 'cluster' | 'addressOf'>;
   readonly features: Pick<ClusterFeatures, 'enabled'>;
   readonly ring: RingView;
   readonly store: RecordStore;
@@ -74,6 +74,7 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
         held: [...store.partitionsHeld()].sort((a, b) => a - b),
         complete: owned.filter((partition) => completeness.isComplete(partition)),
         hasPages: true,
+        nodes: possibleHoldersIn(ring).map((id) => ({ id, address: parts.map.addressOf(id) })),
       });
     },
     /** The leaves as they are now, once all that they count is durable, and so will be in pages. */
@@ -134,6 +135,12 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
       answer({ node: self, segments: store.segments.read(key, idsOf(args), PAGE_BYTES) });
     },
   };
+};
+
+/** The nodes of this site that may hold records. A leaver may still do so when it owns nothing. */
+const possibleHoldersIn = (ring: RingView): readonly NodeId[] => {
+  const leavers = ring.leavers().filter((id) => ring.siteNameOf(id) === ring.inForce.site.name);
+  return [...new Set([...ring.nodesOfSite(), ...leavers])].filter((id) => !ring.isRemoved(id));
 };
 
 const standingOf = (
