@@ -34,7 +34,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/expiry-stories', 'a DEL of an expired copy does not hide'],
   },
-  // Seeds restore no backups.
+  // The seeds of `coterie simulate` restore no backups.
   {
     name: 'a page of a restore that is answered from memory (C13)',
     changes: [
@@ -46,6 +46,19 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     name: 'a restore that counts only the present owners (C13)',
     changes: [['src/core/backup/restore-quorum', 'among(next) >= nextW', 'true']],
     story: ['test/sim/restore-stories', 'a leaver and one owner are too few'],
+  },
+  {
+    name: 'a restore that is content with one answer (C13)',
+    changes: [
+      ['src/cli/backup/restore-delivery', 'restoredUnder(receipts, this.#quorum.w)', 'receipts[0]'],
+    ],
+    story: ['test/sim/restore-seeds', 'seed 4 '],
+  },
+  // Backups have seeds of their own, since the command lies above the simulator.
+  {
+    name: 'a backup that ignores the leaves in which other holders differ (C12)',
+    changes: [['src/cli/backup/partition-copy', 'held[leaf] !== sent[leaf] ||', '']],
+    story: ['test/sim/backup-seeds', 'seed 3 '],
   },
   // Simulated disks have no commit queue.
   {
@@ -155,7 +168,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/backup-stories', 'a directory that was copied knows it'],
   },
-  // Seeds take no backups.
+  // The seeds of `coterie simulate` take no backups.
   {
     name: 'a backup that trusts the leaves of a disk that lost rows (C12)',
     changes: [['src/node/clients/backup/entry-pages', 'sums[leaf] !== tree.leafAt(leaf)', 'false']],

@@ -8,6 +8,7 @@ import { Copier } from '../../src/cli/backup/copier.ts';
 import { rowsIn } from '../../src/cli/backup/holder.ts';
 import type { Entries, RecordFiles, Written } from '../../src/cli/backup/records-writer.ts';
 import { Batches } from '../../src/cli/backup/restore-batches.ts';
+import type { Batch } from '../../src/cli/backup/restore-batches.ts';
 import { Delivery } from '../../src/cli/backup/restore-delivery.ts';
 import { Merge } from '../../src/cli/backup/restore-merge.ts';
 import { RestoreNodes, reasonOf, restorePlanOf } from '../../src/cli/backup/restore-nodes.ts';
@@ -182,17 +183,31 @@ export const backUp = async (
   return { rows, skipped: [...sources.skipped].toSorted() };
 };
 
+type Listeners = {
+  readonly refuse?: (key: Key, reason: string) => void;
+  readonly delivered?: (batch: Batch) => void;
+};
+
 /** Restores `rows`. It rejects where the command fails, and by default if a key is refused. */
 export const restore = async (
   access: ClusterAccess,
   rows: readonly BackupRow[],
-  refuse = (key: Key, reason: string): void => assert.fail(`${key} is refused: ${reason}`),
+  {
+    refuse = (key, reason) => assert.fail(`${key} is refused: ${reason}`),
+    delivered,
+  }: Listeners = {},
 ): Promise<Merge> => {
   const { client, clock } = access;
   const ring = await ownersOf(client);
   const batches = new Batches(ring.partitions, await strongTestOf(client));
   const nodes = new RestoreNodes(access, undefined);
   const delivery = new Delivery(nodes, clock, ring, await restorePlanOf(client), TIMEOUT_MS);
+  const deliver = delivery.deliver.bind(delivery);
+  delivery.deliver = async (batch) => {
+    const outcome = await deliver(batch);
+    if (outcome.type === 'delivered') delivered?.(batch);
+    return outcome;
+  };
   const source = { batches: () => eachOf([{ rows, read: rows.length }]), refuse };
   const merge = new Merge(source, delivery, new Progress('records', rows.length, false));
   await nodes.open();

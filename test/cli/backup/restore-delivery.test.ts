@@ -121,7 +121,9 @@ deliveries('a refused key keeps no other key of its batch out', async () => {
   const { commands, owners, holds } = setUp(1, { partitions: 1, config: { links } });
   const rows = [rowOf(K), rowOf(keyOfText('large'), 50_000)];
   const refused: Key[] = [];
-  await commands.run(owners[0], (access) => restore(access, rows, (key) => refused.push(key)));
+  await commands.run(owners[0], (access) =>
+    restore(access, rows, { refuse: (key) => refused.push(key) }),
+  );
   assert.deepEqual(refused, ['large']);
   assert.ok(holds(owners[0]));
 });
