@@ -23,7 +23,7 @@ const LAYERS = {
   inspector: 'core wire ports actors node client sim xstate',
   server: 'core ports adapters node client redis inspector node:',
   index: 'core ports adapters node client inspector server node:',
-  cli: 'core adapters node client sim inspector server index commander node:',
+  cli: 'core ports adapters node client sim inspector server index commander node:',
   build: 'actors host esbuild node:',
 };
 
