@@ -758,7 +758,7 @@ const TYPED_KEYS: readonly SeedMutant[] = [
   },
   {
     name: 'a wait for room without an end, and a write behind it (A20)',
-    changes: [['src/redis/session', 'this.server.config.requestTimeoutMs', 'Infinity']],
+    changes: [['src/redis/session', 'this.server.config.requestTimeoutMs);', 'Infinity);']],
     invariant: 'no write begins late',
     options: CALM,
     needs: withSlowReaders,

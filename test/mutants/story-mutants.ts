@@ -60,6 +60,12 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/cli/backup/partition-copy', 'held[leaf] !== sent[leaf] ||', '']],
     story: ['test/sim/backup-seeds', 'seed 3 '],
   },
+  // Seeds have too few Redis connections.
+  {
+    name: 'a wait for a turn without an end (A20)',
+    changes: [['src/redis/requests/key-queues', 'isTurnLate ||', '']],
+    story: ['test/redis/sharing', 'waits a whole timeout for its turn'],
+  },
   // Simulated disks have no commit queue.
   {
     name: 'a wait for a thread that counts against the disk (A25)',
