@@ -53,6 +53,7 @@ export const portWith = ({ tokens, links, intercept, logged, partitions = 0, ...
       stages: new Stages(clock, { log: assert.fail }),
       stalls,
       hasFeature: () => true,
+      isStrong: (key) => key.startsWith('strong'),
       hasDefaultTtl: () => false,
       partitions: () => partitions,
       nowMs: () => clock.wallMs(),

@@ -72,6 +72,22 @@ sharing(
   },
 );
 
+sharing('connections with single commands do not shrink the share of a pipeline', () => {
+  const world = portWith();
+  clientsWith(world, 40, increments(1));
+  world.client.send(...increments(200));
+  assert.equal(world.asked.length, 40 + 128);
+});
+
+sharing('fewer large values are under way to strong keys', () => {
+  const underWay = (prefix) => {
+    const { client, asked } = portWith();
+    client.send(...numbered(20, (at) => `SET ${prefix}${at} ${'x'.repeat(100_000)}`));
+    return asked.length;
+  };
+  assert.deepEqual(['plain', 'strong'].map(underWay), [20, 11]);
+});
+
 sharing('the window grows while requests are quick, and shrinks while they are not', () => {
   const world = busyPort(Infinity, { inFlightMax: 8 });
   clientsWith(world, 10, increments(300));

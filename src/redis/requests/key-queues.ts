@@ -26,6 +26,7 @@ export type KeyCommands = { readonly key: Key; readonly commands: readonly Comma
 export type KeyFacts = {
   hasFeature(feature: string): boolean;
   hasDefaultTtl(key: Key): boolean;
+  isStrong(key: Key): boolean;
 };
 
 /** This is what the queues know of the sender of some commands. */
@@ -55,6 +56,8 @@ export type KeyQueuesLimits = {
 
 /** So many commands with small replies count as one request in flight. */
 export const COMMANDS_PER_REQUEST = 8;
+/** A strong key's value is stored as a vote and as a record, and its round must end within a second. */
+const STRONG_WEIGHT = 8;
 
 export class KeyQueues {
   /** The size of the last result that could have been large, or Infinity before the first. */
@@ -119,7 +122,7 @@ export class KeyQueues {
 
   /** Sends an operation for each key that has commands waiting and none in flight, in its turn. */
   start(): void {
-    const isBusy = this.#ready.length + this.#inFlight.requests > 0;
+    const isBusy = this.#ready.length + this.#inFlight.requests > 1;
     this.#requests.window.busy += Number(isBusy) - Number(this.#isBusy);
     this.#isBusy = isBusy;
     if (this.#ready.length > 0) this.#flow.inStage('route', this.#sendReady);
@@ -149,7 +152,8 @@ export class KeyQueues {
     const commands = sent.length === 1 ? sent[0]!.commands : sent.flatMap((each) => each.commands);
     const { window } = this.#requests;
     const valueBytes = Math.min(this.lastValueBytes, this.#limits.valueBytesMax);
-    const bytes = sumOf(sent, (entry) => entry.bytes + entry.largeReplies * valueBytes);
+    const weight = this.#node.isStrong(key) ? STRONG_WEIGHT : 1;
+    const bytes = sumOf(sent, (entry) => weight * entry.bytes + entry.largeReplies * valueBytes);
     const startedMs = window.start(this.#inFlight, bytes);
     const hear = (reply: OperationReply): void => {
       window.end(this.#inFlight, bytes, startedMs);

@@ -25,7 +25,7 @@ const LINK_SHARE = knob('redis.linkShare', 1 / 4, [1e-5]);
 const SMALL_SHARE = 1 / 8;
 
 export class RequestWindow {
-  /** The number of connections that have a request under way, or one to start. They keep it current. */
+  /** The number of connections that have more than one request to run. They keep it current. */
   busy = 0;
   readonly #clock: Clock;
   readonly #config: WindowConfig;
