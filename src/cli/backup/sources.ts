@@ -64,8 +64,8 @@ export class Sources {
       const found = nodes.map(async (node): Promise<readonly Source[]> => {
         const source = await this.#connect(status.cluster, node);
         if (typeof source === 'string') {
+          if (!this.skipped.has(node.id)) this.#note(`skipped a node: ${source}`);
           this.skipped.add(node.id);
-          this.#note(`skipped a node: ${source}`);
           return [];
         }
         const further = source.plan.nodes?.filter(({ id }) => !known.has(id)) ?? [];
