@@ -56,7 +56,8 @@ export type KeyQueuesLimits = {
 
 /** So many commands with small replies count as one request in flight. */
 export const COMMANDS_PER_REQUEST = 8;
-/** A strong key's value is stored as a vote and as a record, and its round must end within a second. */
+/** A strong key takes more of the window, since proposers compete once a round takes a second. */
+const STRONG_ROUND_BYTES = 32 * 1024;
 const STRONG_WEIGHT = 8;
 
 export class KeyQueues {
@@ -152,8 +153,10 @@ export class KeyQueues {
     const commands = sent.length === 1 ? sent[0]!.commands : sent.flatMap((each) => each.commands);
     const { window } = this.#requests;
     const valueBytes = Math.min(this.lastValueBytes, this.#limits.valueBytesMax);
-    const weight = this.#node.isStrong(key) ? STRONG_WEIGHT : 1;
-    const bytes = sumOf(sent, (entry) => weight * entry.bytes + entry.largeReplies * valueBytes);
+    const sentBytes = sumOf(sent, (entry) => entry.bytes);
+    const bytes =
+      (this.#node.isStrong(key) ? STRONG_ROUND_BYTES + STRONG_WEIGHT * sentBytes : sentBytes) +
+      sumOf(sent, (entry) => entry.largeReplies * valueBytes);
     const startedMs = window.start(this.#inFlight, bytes);
     const hear = (reply: OperationReply): void => {
       window.end(this.#inFlight, bytes, startedMs);

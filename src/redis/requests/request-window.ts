@@ -16,7 +16,7 @@ export type WindowConfig = Pick<Config, 'inFlightMax' | 'peerBufferBytesMax' | '
 const FACTOR_MIN = knob('redis.windowMin', 1, [1 / 128, 1 / 32]);
 const FACTOR_MAX = knob('redis.windowMax', 8, [0]);
 /** A request is quick if it ends within this share of its timeout. */
-const QUICK_SHARE = 1 / 20;
+const QUICK_SHARE = 1 / 12;
 /** The limit thus settles where one request in five is not quick. */
 const SHRINK_STEP = 4;
 /** The values under way may fill this share of a link's buffer, beyond which messages are dropped. */
@@ -56,7 +56,8 @@ export class RequestWindow {
   start(own: InFlight, bytes: number): number {
     const nowMs = this.#clock.monotonicMs();
     // After a pause, the next requests may be of a slower kind.
-    if (this.#all.requests === 0 && nowMs - this.#lastEndedMs > this.#quickMs) this.#growth = 0;
+    if (this.#all.requests === 0 && nowMs - this.#lastEndedMs > this.#config.requestTimeoutMs)
+      this.#growth = 0;
     this.#count(own, 1, bytes);
     return nowMs;
   }
