@@ -2,6 +2,7 @@
 import type { EventFromLogic, InputFrom } from 'xstate';
 import { admissionMachine } from './admission.ts';
 import { antiEntropyMachine } from './anti-entropy.ts';
+import { asideMachine } from './aside.ts';
 import { declarationsMachine } from './declarations.ts';
 import { epochChangesMachine } from './epoch-changes.ts';
 import type { ExchangeEvent } from './exchange.ts';
@@ -36,6 +37,7 @@ export const LONG_LIVED = {
   firstEpochs: firstEpochsMachine,
   epochChanges: epochChangesMachine,
   readiness: readinessMachine,
+  aside: asideMachine,
 } as const;
 
 export type LongLivedActor = keyof typeof LONG_LIVED;

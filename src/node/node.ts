@@ -252,6 +252,11 @@ export class Node {
     return this.#components.budget;
   }
 
+  /** Whether this node has stepped aside (RULES D5). */
+  get isAside(): boolean {
+    return this.#components.phases.isAside(this.#components.self);
+  }
+
   /** Whether `key` is under a strong prefix (RULES S1). */
   isStrong(key: Key): boolean {
     return this.#components.strongKeys.shardOf(key) !== undefined;

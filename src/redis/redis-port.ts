@@ -56,6 +56,7 @@ export const factsOf = (
   stages: node.stages,
   state: () => node.state,
   isWritable: () => node.takesOperations,
+  isAside: () => node.isAside,
   partitions: () => node.ringView.inForce.partitions,
   positionOf: (key) => positionOf(digest.md5, key),
   isStrong: (key) => node.isStrong(key),

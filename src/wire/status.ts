@@ -1,6 +1,7 @@
 /** What one node knows of the cluster and of itself: the answer to `status`, and all that is in it. */
 import type { BackgroundTask, Pressure } from '../core/load/admission.ts';
 import type { StreamReport } from '../core/load/stream-report.ts';
+import type { Aside } from '../core/ring/aside.ts';
 import type { Behind } from '../core/ring/features.ts';
 import type { NodeId } from '../core/base/ids.ts';
 import type { Health } from '../core/ring/suspicion.ts';
@@ -90,6 +91,8 @@ export type Status = {
   readonly repair: readonly ExchangeReport[];
   /** The nodes that it knows to be behind, itself included. Earlier releases do not report them. */
   readonly behind?: readonly BehindReport[];
+  /** The nodes of its site that have stepped aside. Earlier releases do not report them. */
+  readonly aside?: readonly AsideReport[];
   /** Whether it takes only deletes, and so cannot catch up. Earlier releases do not report it. */
   readonly diskFull?: boolean;
   /** How often its gets and puts found a stored row in memory. */
@@ -118,6 +121,8 @@ export type Status = {
   /** What an operator should know, in sentences. */
   readonly notes: readonly string[];
 };
+
+export type AsideReport = Aside & { readonly node: NodeId };
 
 export type TlsRefusal = {
   readonly address: string;

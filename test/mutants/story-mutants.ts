@@ -2,6 +2,12 @@
 import type { StoryMutant } from './mutant.ts';
 
 export const STORY_MUTANTS: readonly StoryMutant[] = [
+  // Seeds allow a number to be given twice, since most of their faults may cause that.
+  {
+    name: 'a node that steps aside without a barrier (D5)',
+    changes: [['actors/readiness', `target: 'yielding'`, `target: 'aside'`]],
+    story: ['test/sim/aside-stories', 'orders hand a busy key over'],
+  },
   // A needless repair is harmless.
   {
     name: 'no second comparison in anti-entropy',
@@ -379,7 +385,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   {
     name: 'a forwarded operation without a begin-by time (A17)',
     changes: [
-      ['src/node/features/operations/operations', 'deadlines.onClockOf(to, withinMs)', 'undefined'],
+      ['src/node/features/operations/operations', 'deadlines.onClockOf(to, ms)', 'undefined'],
     ],
     story: ['test/sim/late-write-stories', 'given up in its owner'],
   },

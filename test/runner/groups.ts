@@ -84,6 +84,7 @@ const LONG: readonly string[] = [
   'redis/pubsub',
   'release/',
   'sim/admission-stories',
+  'sim/aside-stories',
   'sim/backup-page-stories',
   'sim/backup-seeds',
   'sim/backup-stories',

@@ -44,7 +44,8 @@ export const headlineOf = (status: Status, others: number): string => {
   const things = members.length - up + others;
   const advice =
     things === 0 ? 'nothing to do' : `${things} ${things === 1 ? 'thing' : 'things'} to look at`;
-  return `${up} of ${members.length} up, ${advice}`;
+  const aside = (status.aside ?? []).map(({ node, cause }) => `${node} is aside (${cause})`);
+  return [`${up} of ${members.length} up`, ...aside, advice].join(', ');
 };
 
 const membersIn = ({ nodes }: Status): Status['nodes'] =>

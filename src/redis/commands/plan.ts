@@ -147,6 +147,7 @@ export type NodeFacts = KeyFacts & {
   state(): NodeState;
   /** Whether it would take a write of an ordinary key with the default quorums. */
   isWritable(): boolean;
+  isAside(): boolean;
   /** The memory of its process. */
   memory(): { readonly allocatedBytes: number; readonly residentBytes: number };
   partitions(): number;

@@ -34,6 +34,7 @@ const SECTIONS: Readonly<Record<string, (server: RedisServer) => Fields>> = {
     coterie_node: node.id,
     coterie_state: node.state(),
     coterie_writable: Number(node.isWritable()),
+    coterie_aside: Number(node.isAside()),
     uptime_in_seconds: Math.floor(uptimeMs() / 1000),
   }),
   Clients: ({ config, connections }) => ({

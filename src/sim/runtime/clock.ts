@@ -3,6 +3,7 @@
  * life of a node a clock of its own on top. When a life ends, nothing it scheduled runs any more.
  */
 import type { Clock, Timer } from '../../ports/clock.ts';
+import type { ProcessMeter } from '../../ports/process-meter.ts';
 
 type Task = { readonly due: number; readonly sequence: number; run: (() => void) | undefined };
 
@@ -103,6 +104,9 @@ export class LifeClock implements Clock {
   #alive = true;
   #pending = 0;
   #pausedUntil = 0;
+  /** The sum of the squares of the pauses since the meter was last read. */
+  #squaredPauses = 0;
+  #meteredAtMs = 0;
   #rate = 1;
   #sleptMs = 0;
   /** How far ahead drift had put this clock when the rate last changed, and when that was. */
@@ -144,6 +148,7 @@ export class LifeClock implements Clock {
    * an earlier pause short, since the timers that met that one wait for its end.
    */
   pause(ms: number): void {
+    this.#squaredPauses += Math.max(0, ms - this.pausedForMs) ** 2;
     this.#pausedUntil = Math.max(this.#pausedUntil, this.#world.nowMs + ms);
     this.#disturbUntil(this.#pausedUntil);
   }
@@ -156,6 +161,17 @@ export class LifeClock implements Clock {
     this.pause(ms);
     this.#sleptMs += ms;
   }
+
+  /** A simulated process is late only by its pauses, and takes no CPU time. */
+  readonly meter: ProcessMeter = {
+    take: () => {
+      const delayMs = this.#squaredPauses / Math.max(1, this.monotonicMs() - this.#meteredAtMs);
+      this.#squaredPauses = 0;
+      this.#meteredAtMs = this.monotonicMs();
+      return { cpuMs: 0, delayMs };
+    },
+    close: () => undefined,
+  };
 
   /** How much longer the process stands still, ms. */
   get pausedForMs(): number {

@@ -302,6 +302,7 @@ export class World {
     };
     return {
       self: host.id,
+      processMeter: host.clock.meter,
       config: { ...DEFAULT_CONFIG, ...config, replica },
       clock: host.clock,
       digest,

@@ -20,7 +20,7 @@ export type MessageRouterDependencies = {
   readonly start: StartId;
   readonly clock: Clock;
   readonly ring: RingView;
-  readonly phases: Pick<Phases, 'of'>;
+  readonly phases: Pick<Phases, 'of' | 'isAside'>;
   readonly recipients: Recipients;
   readonly topics: TopicTable;
   readonly mailboxes: Mailboxes;
@@ -82,8 +82,8 @@ export class MessageRouter {
   *routeOf(message: Message): Slices<Route> {
     const { self, clock, recipients, phases, topics } = this.#dependencies;
     const entries = yield* topics.matching(message);
-    const knowsTopics =
-      phases.of(self) === 'ready' && clock.monotonicMs() - this.#unlistedAtMs > JOIN_MS;
+    const isCurrent = phases.of(self) === 'ready' || phases.isAside(self);
+    const knowsTopics = isCurrent && clock.monotonicMs() - this.#unlistedAtMs > JOIN_MS;
     const peers = new Set(knowsTopics ? undefined : recipients.inSite());
     let subscribers = 0;
     yield* eachOf(entries, (entry) => {

@@ -234,6 +234,10 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
     };
   }
 
+  isActive(task: BackgroundTask): boolean {
+    return this.#isActive(this.#ledgers.get(task), this.#parts.clock.monotonicMs());
+  }
+
   report(): AdmissionReport {
     const nowMs = this.#parts.clock.monotonicMs();
     return {

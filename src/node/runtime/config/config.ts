@@ -475,6 +475,11 @@ export const LIMITS = {
       'A node that answers pings within this time never counts as slow.',
     ),
   },
+  asideFactor: live.count(
+    5,
+    [0, 1000],
+    'This node steps aside if its process, disk or network is this many times slower than that of every peer. 0 turns that off, as for a node that is far away on purpose.',
+  ),
   redialMinMs: ms(
     50,
     [1, 60_000],

@@ -23,12 +23,17 @@ export type CommitterParts = {
 
 /** The longest rest after a commit, in windows of a group commit. */
 const REST_WINDOWS = 5;
+/** A healthy disk may take this long for each change and each byte of a large commit. */
+const CHANGE_MS = 0.05;
+const BYTE_MS = 1 / 20_000;
+const DELAYS_MAX = 64;
 
 export class Committer implements WriteBufferPorts {
   readonly #parts: CommitterParts;
   /** When the commit under way began, if there is one. */
   #begunMs: number | undefined;
   #lastCommit: BufferReport['lastCommit'];
+  readonly #delaysMs: number[] = [];
 
   constructor(parts: CommitterParts) {
     this.#parts = parts;
@@ -37,6 +42,15 @@ export class Committer implements WriteBufferPorts {
   /** How long the commit under way has been waiting for the disk, ms; 0 without one. */
   get waitsForMs(): number {
     return this.#begunMs === undefined ? 0 : this.#parts.clock.monotonicMs() - this.#begunMs;
+  }
+
+  /**
+   * Returns the median time of the commits since the last call, less what their size explains. If none
+   * has ended, it returns the age of the one under way.
+   */
+  takeDelayMs(): number | undefined {
+    const sorted = this.#delaysMs.splice(0).sort((a, b) => a - b);
+    return sorted[(sorted.length - 1) >> 1] ?? (this.waitsForMs || undefined);
   }
 
   waiting(): Waiting {
@@ -64,6 +78,8 @@ export class Committer implements WriteBufferPorts {
         tookMs: this.waitsForMs,
         endedAtMs: clock.monotonicMs(),
       };
+      if (this.#delaysMs.length < DELAYS_MAX)
+        this.#delaysMs.push(Math.max(0, this.waitsForMs - changes * CHANGE_MS - bytes * BYTE_MS));
       this.#begunMs = undefined;
       tell('writeBuffer', { type: failure === undefined ? 'commit.done' : 'commit.failed' });
       if (failure !== undefined) failed(`commit failed: ${failure}`);

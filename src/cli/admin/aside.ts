@@ -1,0 +1,47 @@
+/** `coterie node aside`: has a node step aside, or come back (RULES D5). */
+import type { Command } from 'commander';
+import type { Client } from '../../client/index.ts';
+import type { Relayed } from '../../node/clients/admin/admin-relay.ts';
+import { print, withClient, withConnection } from '../data/data.ts';
+import { CommandFailure, EXIT } from '../shared/exit.ts';
+import { ask, statusOf } from './operator.ts';
+import type { OperatorFlags } from './operator.ts';
+
+type AsideFlags = OperatorFlags & { readonly end?: boolean };
+type Ordered = { readonly node: string; readonly isAside: boolean; readonly wasAside: boolean };
+
+export const addAsideCommand = (node: Command): void => {
+  withConnection(node.command('aside <node>'), 'node aside n3', 'node aside n3 --end')
+    .description('let other nodes do the work that requests wait for; the node keeps its data')
+    .option('--end', 'bring the node back')
+    .action((id: string, _: unknown, command: Command) => {
+      const flags = command.optsWithGlobals<AsideFlags>();
+      return withClient(flags, async (client) => {
+        const ordered = await order(client, id, flags.end === true);
+        if (flags.json === true) print(ordered);
+        else process.stdout.write(`${textOf(ordered)}\n`);
+      });
+    });
+};
+
+const order = async (client: Client, node: string, end: boolean): Promise<Ordered> => {
+  const { nodes } = await statusOf(client);
+  if (!nodes.some(({ id }) => id === node))
+    throw new CommandFailure(`${node} is not a member: coterie status lists them`, EXIT.refused);
+  const relayed = await ask<Relayed>(client, 'relay', {
+    node,
+    command: 'node.aside',
+    args: { end },
+  });
+  if ('result' in relayed) return relayed.result as Ordered;
+  const { code, message, details } = relayed.failed;
+  if ('commands' in details)
+    throw new CommandFailure(`${node} runs a release that cannot step aside`, EXIT.refused);
+  const isUnknown = code === 'TIMEOUT' || code === 'CONNECTION_LOST';
+  throw new CommandFailure(message, isUnknown ? EXIT.unknown : EXIT.refused);
+};
+
+const textOf = ({ node, isAside, wasAside }: Ordered): string => {
+  if (isAside) return `${node} steps aside, until it restarts or you repeat this with --end`;
+  return wasAside ? `${node} comes back` : `${node} was not aside`;
+};

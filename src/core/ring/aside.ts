@@ -1,0 +1,98 @@
+/** Judges whether a node should step aside, by its own delays and its peers' (RULES D5). Pure. */
+import type { NodeId } from '../base/ids.ts';
+
+/** A late event loop also delays commits and pings, so it is judged first. */
+export const DELAY_KINDS = ['process', 'disk', 'network'] as const;
+export const ASIDE_CAUSES = [...DELAY_KINDS, 'link', 'operator'] as const;
+
+export type DelayKind = (typeof DELAY_KINDS)[number];
+export type AsideCause = (typeof ASIDE_CAUSES)[number];
+
+/** Why a node is aside. */
+export type Aside = {
+  readonly cause: AsideCause;
+  /** The delay that made it step aside, and the highest of that kind among its peers. */
+  readonly delayMs?: number | undefined;
+  readonly peersMs?: number | undefined;
+  /** A node that it cannot reach, although a third node reaches both. */
+  readonly cutFrom?: NodeId | undefined;
+};
+
+/**
+ * What a node measures of itself: in ms the delay of its event loop, the time of a commit and the
+ * round trip to its nearest peer, and its CPU time in percent of a core.
+ */
+export type Figures = Readonly<Record<DelayKind | 'cpuPercent', number>>;
+
+export type SlownessLimits = {
+  readonly factor: number;
+  readonly atLeastMs: number;
+  /** With one peer, nothing tells which end of a slow link is to blame. */
+  readonly peersMin: number;
+};
+
+/** A node is busy with this much CPU time, or with the lower amount if its peers need far less. */
+const BUSY_PERCENT = 50;
+const BUSIEST_PERCENT = 20;
+const BUSIEST_FACTOR = 1.5;
+
+/**
+ * Returns the delay in which `own` is far slower than every peer, if any. What the late event loop of
+ * a busy node explains does not count, since that work would follow its keys to the next node.
+ */
+export const slownessOf = (
+  own: Figures,
+  peers: readonly Figures[],
+  { factor, atLeastMs, peersMin }: SlownessLimits,
+): Aside | undefined => {
+  if (peers.length < peersMin) return undefined;
+  const highest = (name: keyof Figures): number => Math.max(...peers.map((peer) => peer[name]));
+  const busiestFrom = Math.max(BUSIEST_PERCENT, BUSIEST_FACTOR * highest('cpuPercent'));
+  const explainedMs = own.cpuPercent > Math.min(BUSY_PERCENT, busiestFrom) ? own.process : 0;
+  const cause = DELAY_KINDS.find(
+    (kind) => own[kind] > Math.max(atLeastMs, factor * highest(kind), factor * explainedMs),
+  );
+  return cause && { cause, delayMs: Math.round(own[cause]), peersMs: Math.round(highest(cause)) };
+};
+
+/** A peer as a third node hears it: the nodes that it finds down, and whether it is aside. */
+export type LinkEnd = { readonly misses: readonly NodeId[]; readonly isAside: boolean };
+
+/** A link of the receiver is broken, and the receiver is the end to step aside or the other one. */
+export type BrokenLink = { readonly peer: NodeId; readonly yields: boolean };
+
+/**
+ * Returns a link of `node` whose ends miss each other. The end that is aside already yields, else the
+ * one that misses more nodes, else the greater id.
+ */
+export const brokenLinkOf = (
+  node: NodeId,
+  endOf: (node: NodeId) => LinkEnd | undefined,
+): BrokenLink | undefined => {
+  const own = endOf(node);
+  const peer = own?.misses.find((each) => endOf(each)?.misses.includes(node));
+  if (own === undefined || peer === undefined) return undefined;
+  const other = endOf(peer)!;
+  const lead =
+    Number(own.isAside) - Number(other.isAside) || own.misses.length - other.misses.length;
+  return { peer, yields: lead === 0 ? node > peer : lead > 0 };
+};
+
+/** A broken link goes before an operator's order, and that before slowness. */
+export const priorityOf = ({ cause }: Aside): number => ['operator', 'link'].indexOf(cause);
+
+/** Whether the first of two nodes that are aside is the one that stays so. */
+export const prevails = (node: NodeId, aside: Aside, other: NodeId, others: Aside): boolean =>
+  priorityOf(aside) === priorityOf(others) ? node > other : priorityOf(aside) > priorityOf(others);
+
+/** The cause with its figures, as a clause. */
+export const asideText = ({ cause, delayMs, peersMs, cutFrom }: Aside): string => {
+  const peers = `and its peers' at most ${peersMs} ms`;
+  return {
+    process: `its process stood still for ${delayMs} ms on average, ${peers}`,
+    disk: `its disk took ${delayMs} ms for a commit, ${peers}`,
+    network: `its round trips took ${delayMs} ms, ${peers}`,
+    link: `its link to ${cutFrom} has broken`,
+    operator: 'an operator ordered it',
+  }[cause];
+};
