@@ -348,4 +348,55 @@ owners(
   },
 );
 
+owners('an owner that is aside is asked nothing until it is back', async () => {
+  const { store, side, asked } = await acquainted();
+  const read = async (id) => {
+    const reading = store.get('cart');
+    answer(side(id), value('milk'));
+    await reading;
+  };
+  side('b').say(0, { type: 'aside', isAside: true });
+  await read('c');
+  side('b').say(0, { type: 'aside', isAside: false });
+  side('c').say(0, { type: 'aside', isAside: true });
+  await read('b');
+  assert.deepEqual(asked(), [0, 1, 1]);
+});
+
+owners('a publisher stays at a node that is aside, and reads elsewhere', async () => {
+  const { store, side, clock, dialled } = await acquainted([0, 1, 2]);
+  const [home] = dialled;
+  const publish = async () => {
+    const publishing = store.publish('news', 'hello');
+    await clock.advance(0);
+    answer(home, { type: 'operated', results: [1n], node: 'a', degraded: false });
+    await publishing;
+  };
+  await publish();
+  home.say(0, { type: 'ring-changed', ringVersion: 1, addresses: ['ws://a:1', 'ws://c:1'] });
+  home.say(0, { type: 'aside', isAside: true });
+  for (const id of ['a', 'b']) {
+    const reading = store.get('cart');
+    answer(side(id), value('milk'));
+    await reading;
+    await clock.advance(0);
+  }
+  await publish();
+  assert.deepEqual([home.state, side('c')], ['open', undefined]);
+});
+
+owners('a client without watches or messages leaves a node that is aside', async () => {
+  const { client, clock, dialled } = world(['ws://a:1', 'ws://b:1']);
+  const reading = client.get('cart');
+  await clock.advance(0);
+  dialled[0].say(0, { type: 'aside', isAside: true });
+  answer(dialled[0], value('milk'));
+  await reading;
+  await clock.advance(0);
+  assert.deepEqual(
+    dialled.map(({ state }) => state),
+    ['closed', 'open'],
+  );
+});
+
 owners.run();
