@@ -44,7 +44,8 @@ export const copyPartition = async (
     .map((source) => new Holder(source, partition, clock));
   await Promise.all(holders.map((holder) => holder.askForLeaves()));
   const complete = holders.filter(({ isComplete }) => isComplete);
-  const primary = complete[partition % complete.length];
+  const preferred = complete.filter(({ source }) => source.plan.isAside !== true);
+  const primary = preferred[partition % preferred.length] ?? complete[0];
 
   const unaccounted = new Set<number>();
   async function* primaryPages(): AsyncGenerator<Entries> {

@@ -18,6 +18,7 @@ type Plan = {
   readonly complete: readonly number[];
   /** Whether it knows `backup.tree` and `backup.page`. Earlier releases do not say. */
   readonly hasPages?: boolean;
+  readonly isAside?: boolean;
   /** The nodes of its site that may hold records. Earlier releases do not say. */
   readonly nodes?: readonly NodeAddress[];
 };

@@ -139,4 +139,15 @@ copies('a large collection that loses its segments meanwhile is read again', asy
   assert.ok(Buffer.concat([...segments.values()]).includes('new'));
 });
 
+copies('an owner that is aside sends no pages that another can', async () => {
+  const { world, commands, ask, owners, outcome, write } = setUp(3);
+  write(owners[0], 3);
+  const senders = [];
+  commands.before = (node, sent) => void (sent === 'backup.page' && senders.push(node));
+  await outcome();
+  const [usual] = senders.splice(0);
+  ask(world.hosts.indexOf(world.hostOf(usual)), { type: 'admin', command: 'node.aside', args: {} });
+  assert.deepEqual([await outcome(), senders.includes(usual)], [WHOLE, false]);
+});
+
 copies.run();

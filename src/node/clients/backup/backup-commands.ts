@@ -24,6 +24,7 @@ import type { ClusterFeatures } from '../../cluster/membership/cluster-features.
 import type { ClusterMap } from '../../cluster/membership/cluster-map.ts';
 import type { Completeness } from '../../requests/replica/completeness.ts';
 import type { Replica } from '../../requests/replica/replica.ts';
+import type { Phases } from '../../runtime/ring/phases.ts';
 import type { RingView } from '../../runtime/ring/ring-view.ts';
 import type { RecordStore } from '../../storage/store/record-store.ts';
 import { KEY_AT, keyOfRingKey } from '../../storage/rows/stored.ts';
@@ -37,6 +38,7 @@ export type BackupParts = {
   readonly map: Pick<ClusterMap, 'cluster' | 'addressOf'>;
   readonly features: Pick<ClusterFeatures, 'enabled'>;
   readonly ring: RingView;
+  readonly phases: Pick<Phases, 'isAside'>;
   readonly store: RecordStore;
   readonly replica: Replica;
   readonly completeness: Completeness;
@@ -74,6 +76,7 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
         held: [...store.partitionsHeld()].sort((a, b) => a - b),
         complete: owned.filter((partition) => completeness.isComplete(partition)),
         hasPages: true,
+        isAside: parts.phases.isAside(self),
         nodes: possibleHoldersIn(ring).map((id) => ({ id, address: parts.map.addressOf(id) })),
       });
     },
