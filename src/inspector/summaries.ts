@@ -1,8 +1,9 @@
 /**
- * What five long-lived actors know, in words for the Actors view. A summary is made only when a page
+ * What some long-lived actors know, in words for the Actors view. A summary is made only when a page
  * asks for it, and changes nothing.
  */
 import type { AntiEntropyContext } from '../../actors/anti-entropy.ts';
+import type { AsideContext } from '../../actors/aside.ts';
 import { outcomeOf } from '../../actors/exchange.ts';
 import type { ExchangeContext, ExchangeOutcome } from '../../actors/exchange.ts';
 import type { FailureDetectorContext } from '../../actors/failure-detector.ts';
@@ -13,6 +14,7 @@ import { ageText } from '../core/base/age-text.ts';
 import { counted } from '../core/base/counted.ts';
 import type { NodeId } from '../core/base/ids.ts';
 import type { Standing } from '../core/merkle/standing.ts';
+import { asideText } from '../core/ring/aside.ts';
 import type { Book } from '../core/ring/gossip.ts';
 import type { PeerSigns } from '../core/ring/suspicion.ts';
 import type { Node } from '../node/node.ts';
@@ -203,6 +205,14 @@ const newsText = ({ history, announcements }: Book): string => {
   return [...items.slice(0, NEWS_SHOWN), ...more].join('; ');
 };
 
+const aside = ({ finding }: AsideContext, { node }: SummarySources): ActorSummary => {
+  const rows = (node.status().aside ?? []).map((each) => [each.node, asideText(each)]);
+  const own = finding
+    ? `This node has found that ${asideText(finding)}.`
+    : 'This node has no reason to step aside.';
+  return { sentences: [own], table: { columns: ['node that is aside', 'why'], rows } };
+};
+
 const SUMMARIES = new Map<string, (context: never, sources: SummarySources) => ActorSummary>(
-  Object.entries({ failureDetector, handoff, antiEntropy, writeBuffer, membership }),
+  Object.entries({ failureDetector, handoff, antiEntropy, writeBuffer, membership, aside }),
 );

@@ -58,6 +58,14 @@ groups:
         annotations:
           summary: '{{ $labels.node }} cannot reach {{ $labels.peer }}, though both run'
           description: 'Check the network between them, and restart no other node meanwhile. coterie status --every-node names all such links.'
+      - alert: CoterieNodeAside
+        expr: coterie_aside == 1
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: '{{ $labels.node }} has stepped aside ({{ $labels.cause }})'
+          description: 'The others do its share of the work, and would wait for it if one of them failed. coterie status and coterie_delay_seconds have the figures.'
       - alert: CoterieStrongKeysUnavailable
         expr: coterie_strong_shards_unavailable > 0
         for: 2m

@@ -183,6 +183,15 @@ rule('a node whose disk hangs is told, though it answers', {
   fires: ['target="n3"'],
 });
 
+rule('a node that stays aside is told with its cause, and a short stay is not', {
+  alert: 'CoterieNodeAside',
+  series: {
+    'coterie_aside{node="n1",cause="disk"}': '0x60 1x60',
+    'coterie_aside{node="n2",cause="process"}': '0x30 1x3 0x86',
+  },
+  fires: ['cause="disk"'],
+});
+
 rule('a cut link is told, and a dead node is not taken for one', {
   alert: 'CoterieLinkDown',
   series: {
