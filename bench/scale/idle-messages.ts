@@ -17,6 +17,9 @@ export type IdleCost = {
   readonly frames: number;
   readonly bytes: number;
   readonly dials: number;
+  /** While one node is aside: what that one sends, and what each node sends on average. */
+  readonly messagesOfAside: number;
+  readonly messagesBesideAside: number;
   /** Until every other node has it for down, s: a process that was killed, a machine without power. */
   readonly killSeenS: number;
   readonly powerLossSeenS: number;
@@ -53,8 +56,36 @@ export const idleMessages = (nodes: number): IdleCost => {
     frames: each(sent.frames),
     bytes: each(sent.bytes),
     dials: each(sent.dials),
+    ...whileAside(world, world.hosts[nodes >> 1]!),
     killSeenS: deathSeenS(world, world.hosts.at(-1)!, 'kill'),
     powerLossSeenS: deathSeenS(world, world.hosts.at(-2)!, 'power-loss'),
+  };
+};
+
+const whileAside = (
+  world: World,
+  host: Host,
+): Pick<IdleCost, 'messagesOfAside' | 'messagesBesideAside'> => {
+  world.ask(
+    host,
+    { type: 'admin', command: 'node.aside', args: {}, timeoutMs: 1000 },
+    () => undefined,
+  );
+  // The announcement has opened all its links.
+  world.clock.advance(DEFAULT_CONFIG.linkIdleMs + 10_000);
+  if (!host.node!.isAside) throw new Error(`${host.id} has not stepped aside`);
+  const sent = { own: 0, all: 0 };
+  world.network.observe = (from, _to, frame) => {
+    const { length } = decodePeerFrame(frame);
+    sent.all += length;
+    if (from === host.name) sent.own += length;
+  };
+  world.clock.advance(COUNTED_MS);
+  world.network.observe = undefined;
+  const perSecond = (count: number): number => rounded(count / (COUNTED_MS / 1000), 2);
+  return {
+    messagesOfAside: perSecond(sent.own),
+    messagesBesideAside: perSecond(sent.all / world.hosts.length),
   };
 };
 

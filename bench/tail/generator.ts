@@ -1,4 +1,4 @@
-/** The process of the clients. All of them talk to one server, which stays up. */
+/** The process of the clients. The Redis and etcd clients talk to one server, which has no fault. */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { IOptions } from 'etcd3';
@@ -15,6 +15,8 @@ export type Load = {
   readonly valueBytes: number;
   /** Seconds of a closed loop before the open loop begins. */
   readonly warm: number;
+  /** Whether each kind of request is reported by itself, as for a slow node. */
+  readonly slow?: boolean | undefined;
 };
 
 export type Question = { readonly type: 'start'; readonly load: Load } | { readonly type: 'stop' };
@@ -45,6 +47,20 @@ const coterieRequests = (addresses: readonly string[], value: Buffer): readonly 
     requestOf('Redis+INCR', 'SET', (key) => counting.set(key, value)),
     requestOf('Redis', 'GET', (key) => plain.getBuffer(key)),
   ];
+};
+
+const everyKind = (addresses: readonly string[], value: Buffer): readonly Request[] => {
+  const native = new CoterieClient(addresses);
+  const [plain, counting] = [native.connectionOf(0), native.connectionOf(1)];
+  return [
+    requestOf('native', 'put', (key) => native.overwrite(key, value)),
+    requestOf('Redis', 'GET', (key) => plain.getBuffer(key)),
+    requestOf('typed', 'set', (key) => native.db.set(key, value)),
+    requestOf('Redis', 'INCR', (key) => counting.incr(`${key}:count`)),
+    requestOf('native', 'get', (key) => native.db.get(key)),
+    requestOf('strong', 'put', (key) => native.db.put(key, value)),
+    requestOf('Redis', 'SET', (key) => plain.set(key, value)),
+  ].map((request) => ({ ...request, client: `${request.client} ${request.command}` }));
 };
 
 /** Without a deadline, a request that went to a dead leader waits for the server's timeout of 7 s. */
@@ -95,8 +111,8 @@ answerQuestions<Question, readonly Sample[]>(async (question) => {
     stopping.abort();
     return samples;
   }
-  const { system, addresses, rate, valueBytes, warm } = question.load;
-  const requestsOf = system === 'etcd' ? etcdRequests : coterieRequests;
+  const { system, addresses, rate, valueBytes, warm, slow } = question.load;
+  const requestsOf = system === 'etcd' ? etcdRequests : slow ? everyKind : coterieRequests;
   const requests = requestsOf(addresses, randomBytes(valueBytes));
   await warmUp(requests, warm);
   samples = openLoop(requests, rate, stopping.signal);

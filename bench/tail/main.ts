@@ -1,6 +1,6 @@
 /** `npm run bench -- tail`: the slowest requests while nodes fail and data moves. */
 import { writeFileSync } from 'node:fs';
-import { InvalidArgumentError } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import { etcd } from '../peers/etcd.ts';
 import { wakefulCommand } from '../support/awake.ts';
 import { positiveInteger, positiveNumber } from '../support/flags.ts';
@@ -11,6 +11,7 @@ import { settingNow, writeJson } from '../support/table.ts';
 import { FAULTS, PHASES, runCoterie, runEtcd } from './phases.ts';
 import type { Plan, Run } from './phases.ts';
 import { rowsOf, sectionOf } from './report.ts';
+import { runSlowCoterie, runSlowEtcd } from './slow-node.ts';
 
 type Options = Plan & { readonly etcd?: true; readonly json?: string; readonly html?: string };
 
@@ -24,10 +25,22 @@ const { json, html, ...plan } = wakefulCommand('npm run bench -- tail')
   .description('Measures the slowest requests while nodes fail and data moves. Prints Markdown.')
   .option('--only <phases>', 'phases after the calm, separated by commas', phaseList, PHASES)
   .option('--etcd', `also take the leader of the etcd on PATH through ${FAULTS.join(', ')}`)
+  .addOption(
+    new Option('--slow', 'make one server slow instead, in several ways').conflicts([
+      'only',
+      'keys',
+      'checkout',
+    ]),
+  )
   .option('--rate <per second>', 'requests of all clients together', positiveNumber, 210)
   .option('--keys <count>', 'stored keys, which the moves carry', positiveInteger, 40_000)
   .option('--value-bytes <count>', 'size of a value', positiveInteger, 1024)
-  .option('--seconds <seconds>', 'length of the calm and of the freeze', positiveNumber, 10)
+  .option(
+    '--seconds <seconds>',
+    'length of the calm, the freeze and each slow phase',
+    positiveNumber,
+    10,
+  )
   .option('--warm <seconds>', 'warm-up at full speed', positiveNumber, 20)
   .option('--checkout <dir>', 'run the nodes of another checkout, built with its tests')
   .option('--json <file>', 'also write the results there')
@@ -48,11 +61,12 @@ const main = async (): Promise<void> => {
   if (plan.etcd && etcd.missing() !== undefined) throw new Error(etcd.missing());
   const { commit, node, machine } = settingNow();
   const setting =
-    `${figure(plan.rate)} requests a second, ${figure(plan.keys)} values of ${figure(plan.valueBytes)} bytes; ` +
+    `${figure(plan.rate)} requests a second, ${plan.slow ? '' : `${figure(plan.keys)} `}values of ${figure(plan.valueBytes)} bytes; ` +
     `${plan.checkout ?? `commit ${commit}`}, Node.js ${node.slice(1)}. All servers and clients share ${machine}.`;
   console.log(setting);
   const runs: Run[] = [];
-  for (const measure of plan.etcd ? [runCoterie, runEtcd] : [runCoterie]) {
+  const systems = plan.slow ? [runSlowCoterie, runSlowEtcd] : [runCoterie, runEtcd];
+  for (const measure of systems.slice(0, plan.etcd ? 2 : 1)) {
     runs.push(await measure(plan));
     print(runs.at(-1)!);
     if (json !== undefined) writeJson(json, { plan, runs: runs.map(summaryOf) });

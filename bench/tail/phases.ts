@@ -18,7 +18,7 @@ import type { Sample } from './open-loop.ts';
 export const FAULTS = ['restart', 'kill', 'freeze'] as const;
 export const PHASES = [...FAULTS, 'join', 'leave', 'refill', 'backup', 'repair'] as const;
 
-export type Plan = Pick<Load, 'rate' | 'valueBytes' | 'warm'> & {
+export type Plan = Pick<Load, 'rate' | 'valueBytes' | 'warm' | 'slow'> & {
   readonly only: readonly string[];
   readonly keys: number;
   /** The length of the calm and of the freeze. Other pauses are shares of it. */
@@ -41,7 +41,7 @@ export type Run = {
   readonly copyMegabytesPerSecond?: number;
 };
 
-type Target = {
+export type Target = {
   readonly servers: {
     end(index: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<unknown>;
     launch(index: number): void;
@@ -53,12 +53,12 @@ type Target = {
 
 const CLI = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 /** The clients talk to the first server, and the third has the faults. */
-const VICTIM = 2;
+export const VICTIM = 2;
 /** A status takes a node several milliseconds, which clients would feel. */
-const POLL_MS = 500;
+export const POLL_MS = 500;
 const RUN_MS_MAX = 30 * 60_000;
 
-class Timeline {
+export class Timeline {
   readonly phases: Phase[] = [];
   readonly #plan: Plan;
 
@@ -82,7 +82,7 @@ class Timeline {
   }
 }
 
-const underLoad = async (
+export const underLoad = async (
   plan: Plan & Load,
   act: (timeline: Timeline) => Promise<void>,
 ): Promise<Run> => {

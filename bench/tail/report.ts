@@ -9,6 +9,7 @@ export type Row = {
   readonly phase: string;
   readonly client: string;
   readonly requests: number;
+  readonly p90Ms: number;
   readonly p99Ms: number;
   readonly p99OfCalm: number;
   readonly p999Ms: number;
@@ -69,6 +70,7 @@ export const rowsOf = ({ phases, samples }: Run): readonly Row[] => {
         phase: phase?.name ?? 'between',
         client,
         requests: own.length,
+        p90Ms: waitMsAt(own, 90),
         p99Ms: waitMsAt(own, 99),
         p99OfCalm: waitMsAt(own, 99) / waitMsAt(byPhase.get(0) ?? [], 99),
         p999Ms: waitMsAt(own, 99.9),
@@ -87,6 +89,7 @@ const cellsOf = (row: Row): object => ({
   Phase: row.phase,
   Client: row.client,
   Requests: figure(row.requests),
+  p90: figure(row.p90Ms),
   p99: figure(row.p99Ms),
   '× calm': row.p99OfCalm.toFixed(1),
   'p99.9': figure(row.p999Ms),
