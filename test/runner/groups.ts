@@ -1,4 +1,5 @@
 /** Which test files belong to which run, and in what order they start. */
+import { RELEASES } from '../release/build.ts';
 
 export type Group = {
   /** Beginnings of paths below `test`, without `.test.ts`. */
@@ -139,7 +140,8 @@ const LONG: readonly string[] = [
 export const GROUPS: Readonly<Record<string, Group>> = {
   browser: { paths: ['browser/'], fileSecondsMax: 900 },
   interop: { paths: ['interop/'], fileSecondsMax: 600, installsPackages: true },
-  upgrade: { paths: ['upgrade/'], fileSecondsMax: 1200, installsPackages: true },
+  // One file upgrades from each release in turn.
+  upgrade: { paths: ['upgrade/'], fileSecondsMax: 300 * RELEASES.length, installsPackages: true },
   load: { paths: ['load/'], fileSecondsMax: 1800, installsPackages: true },
   long: { paths: LONG, fileSecondsMax: 1200 },
   quick: { paths: [''], fileSecondsMax: 400 },
