@@ -85,7 +85,8 @@ narrow('a retry that only others have seen is kept here before it counts as held
   );
   assert.equal(late.node!.recordOf(KEY), undefined, 'nobody has told it');
   let durable: readonly string[] | undefined;
-  world.ask(late, { ...first, attempt: 2 }, (reply) => {
+  // A node that is returning would otherwise leave the durable copy to another.
+  world.ask(late, { ...first, attempt: 2, w: 3, dw: 3 }, (reply) => {
     assert.ok(reply.type === 'applied', JSON.stringify(reply));
     ({ durable } = reply);
   });
