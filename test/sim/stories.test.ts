@@ -223,9 +223,11 @@ stories('a node says how long its disk has not answered, until it does', () => {
   put(1, 'v');
   world.clock.advance(1500);
   assert.match(notes(), /the disk of n1 has not answered for \d s: writes wait for it/);
-  assert.equal(world.hosts[1]!.node!.status().notes.join(), '', 'the others cannot know');
+  assert.match(world.hosts[1]!.node!.status().notes.join(), /^n1 has stepped aside: its disk/);
   disk.faults.commitMs = [1, 1];
   world.clock.advance(5000);
+  assert.doesNotMatch(notes(), /has not answered/);
+  world.clock.advance(10_000);
   assert.equal(notes(), '');
 });
 
