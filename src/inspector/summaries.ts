@@ -208,7 +208,7 @@ const newsText = ({ history, announcements }: Book): string => {
 const aside = ({ finding }: AsideContext, { node }: SummarySources): ActorSummary => {
   const rows = (node.status().aside ?? []).map((each) => [each.node, asideText(each)]);
   const own = finding
-    ? `This node has found that ${asideText(finding)}.`
+    ? `This node has a reason to step aside: ${asideText(finding)}.`
     : 'This node has no reason to step aside.';
   return { sentences: [own], table: { columns: ['node that is aside', 'why'], rows } };
 };
