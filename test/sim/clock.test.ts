@@ -248,4 +248,16 @@ clock('streams of one seed are equal by name and differ otherwise', () => {
   assert.equal(random.integer(1), 0);
 });
 
+clock('monotonic time stands still in a sleep, however the clock drifts', () => {
+  const world = new WorldClock();
+  const life = new LifeClock(world);
+  life.drift(0.75);
+  world.advance(1000);
+  life.sleep(4000);
+  world.advance(2000);
+  life.drift(0.5);
+  world.advance(2000);
+  assert.equal(life.monotonicMs(), 750);
+});
+
 clock.run();

@@ -109,6 +109,9 @@ export class LifeClock implements Clock {
   #meteredAtMs = 0;
   #rate = 1;
   #sleptMs = 0;
+  #asleepUntil = 0;
+  /** The part of the drift that falls into sleeps, and so is not in monotonic time. */
+  #driftAsleepMs = 0;
   /** How far ahead drift had put this clock when the rate last changed, and when that was. */
   #ahead = 0;
   #rateSince = 0;
@@ -160,6 +163,8 @@ export class LifeClock implements Clock {
     if (this.pausedForMs > 0) return;
     this.pause(ms);
     this.#sleptMs += ms;
+    this.#asleepUntil = this.#pausedUntil;
+    this.#driftAsleepMs += (this.#rate - 1) * ms;
   }
 
   /** A simulated process is late only by its pauses, and takes no CPU time. */
@@ -182,6 +187,7 @@ export class LifeClock implements Clock {
   drift(rate: number): void {
     this.#ahead = this.#drifted();
     this.#rateSince = this.#world.nowMs;
+    this.#driftAsleepMs += (rate - this.#rate) * Math.max(0, this.#asleepUntil - this.#rateSince);
     this.#rate = rate;
   }
 
@@ -195,7 +201,7 @@ export class LifeClock implements Clock {
   }
 
   monotonicMs(): number {
-    return this.#world.nowMs - this.#bornMs + this.#drifted() - this.#sleptMs;
+    return this.#world.nowMs - this.#bornMs + this.#drifted() - this.#driftAsleepMs - this.#sleptMs;
   }
 
   setTimeout(task: () => void, delayMs: number): Timer {
