@@ -31,6 +31,8 @@ export type ForwardInput = {
   readonly put: PutCommand;
   /** Nodes that may coordinate the put, best first; at least one. */
   readonly coordinators: readonly NodeId[];
+  /** The node that orders this delete (RULES T11). It is not passed over for being busy. */
+  readonly applier?: NodeId | undefined;
   readonly ports: ForwardPorts;
   /** How long one coordinator may be silent before the next is tried, ms. */
   readonly patienceMs: number;
@@ -59,7 +61,8 @@ export const forwardMachine = setup({
     patience: ({ context }) => context.input.patienceMs,
   },
   guards: {
-    isFinal: ({ event }) => event.type === 'put.answered' && isFinal(event.reply),
+    isFinal: ({ context, event }) =>
+      event.type === 'put.answered' && isFinal(event.reply, event.node === context.input.applier),
     someoneLeft: ({ context }) => context.tried < context.input.coordinators.length,
     isAwaited: ({ context, event }) => silentOf(context).includes(event.node),
     nobodyLeft: ({ context }) =>
@@ -141,8 +144,8 @@ const again = (put: PutCommand, tried: number): PutCommand => ({
 });
 
 /** Whether the reply is final. It is not if another node may accept what this one refused. */
-const isFinal = (reply: PutReply): boolean => {
-  if (reply.type === 'applied') return true;
+const isFinal = (reply: PutReply, isOfApplier: boolean): boolean => {
+  if (reply.type === 'applied' || (isOfApplier && reply.code === 'OVERLOADED')) return true;
   const { retryable, outcome } = ERROR_KINDS[reply.code];
   return !retryable || (reply.details['outcome'] ?? outcome) === 'unknown';
 };

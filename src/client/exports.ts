@@ -15,6 +15,7 @@ export type {
   KeyPart,
   LeaseOptions,
   Merge,
+  Modification,
   OperateOptions,
   OperationOptions,
   PublishOptions,
@@ -49,6 +50,7 @@ export { lastWriteWins, maximum, minimum, unionOfSets } from './datatypes/mergea
 export type { Edit, Mergeable, Stamp, Stamped } from './datatypes/mergeable.ts';
 export type { Message } from './api/pubsub.ts';
 export type { Range, Row } from './api/ranges.ts';
+export type { Entries, SetManyError } from './api/set-many.ts';
 export { sortKey, sortKeyParts } from './datatypes/sort-keys.ts';
 export type { SortKeyPart } from './datatypes/sort-keys.ts';
 export type { TypedClient, TypedRow, TypedValues } from './api/typed.ts';

@@ -13,6 +13,7 @@ import {
   keyOfBytes,
 } from '../core/base/ids.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
+import { isDate } from '../core/base/realms.ts';
 import { groupOf, isRowKey, rowKey, sortOf } from '../core/base/row-keys.ts';
 import type { KeyState } from '../core/record/record.ts';
 import { TIMEOUT_MS_MAX } from './client-messages.ts';
@@ -38,7 +39,7 @@ export const kindOf = (item: unknown): string => {
   if (item instanceof Uint8Array) return `${item.length} bytes`;
   if (Array.isArray(item)) return 'an array';
   if (typeof item === 'number' || typeof item === 'bigint') return String(item);
-  if (typeof item === 'object') return 'a map';
+  if (typeof item === 'object') return isDate(item) ? 'a date' : 'a map';
   return typeof item === 'string' ? 'text' : String(item);
 };
 

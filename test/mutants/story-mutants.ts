@@ -432,6 +432,17 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/repair/streaming/stream-pace', 'if (isShortOfCopy)', 'if (false)']],
     story: ['test/sim/admission-stories', 'missing copies keep their floor'],
   },
+  // The seeds' clients send single requests, and none of the library's calls that take several.
+  {
+    name: 'a delete of a typed string that any owner coordinates (T11)',
+    changes: [['src/node/requests/coordinator/ordered-deletes', 'applier === self ||', 'true ||']],
+    story: ['test/client/api/pairs', 'modify beside delete'],
+  },
+  {
+    name: 'a renewal that drops plain siblings (T11)',
+    changes: [['src/core/datatypes/commands/table', 'it.isTyped === true ||', 'true ||']],
+    story: ['test/client/api/expiry', 'expire loses no value'],
+  },
   // In the seeds only pages have signed tokens, and they send nothing but ordinary watches.
   {
     name: "a holder's context with only the seal of the nodes (A3, A23)",

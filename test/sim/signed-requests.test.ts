@@ -159,6 +159,7 @@ requests("nothing that a page writes outlives its prefix's default", () =>
       const calls = [
         () => db.put(key, 'v', { ttlMs }),
         () => db.set(key, 'v', { ttlMs }),
+        () => db.modify(key, () => 'v', { ttlMs }),
         () => db.increment(key, 1, { ttlMs }),
         () => db.setOf(key).expire(ttlMs),
       ];
@@ -174,6 +175,10 @@ requests("nothing that a page writes outlives its prefix's default", () =>
       'px 1 px 99999',
       'px +99999',
       'PX 99999',
+      'nx px 99999',
+      'ifeq v px 99999',
+      'ifeq v get',
+      'xx',
     ]) {
       assert.equal(outcomeOf(await operate(`set v ${options}`)), 'FORBIDDEN', options);
     }
@@ -191,6 +196,10 @@ requests("nothing that a page writes outlives its prefix's default", () =>
       assert.ok(((await server.setOf(key).ttlMs()) ?? 0) <= 60_000, chosen.join());
     }
     await db.set('user:42:lasting', 'v', { ttlMs: Infinity });
+    for (const ttlMs of [60_000, undefined, 1000]) {
+      await db.modify('user:42:brief:b', (old) => 'v'.repeat(33 + (old?.length ?? 0)), { ttlMs });
+    }
+    assert.equal((await db.get('user:42:brief:b')).text().length, 99);
   }, ROOMY),
 );
 

@@ -11,22 +11,13 @@
  */
 // For `await using`: the user's tsconfig may lack this lib.
 /// <reference lib="esnext.disposable" preserve="true" />
-import { databaseOf } from '../../core/base/databases.ts';
-import { bytesOfKey } from '../../core/base/ids.ts';
-import { groupOf, isRowKey } from '../../core/base/row-keys.ts';
 import type { RingReply } from '../../wire/client-messages.ts';
-import { checkedDatabase } from '../../wire/fields.ts';
 import type { Status } from '../../wire/status.ts';
 import type { CommandInput, Operated } from '../calls/commands.ts';
 import { bytesToSend, keyOf } from '../calls/inputs.ts';
 import type { ContextInput, KeyInput, KeyPart, ValueInput } from '../calls/inputs.ts';
-import {
-  checkEntry,
-  checkOneSite,
-  checkOperateOptions,
-  checkOperationOptions,
-  checkUpdateOptions,
-} from '../calls/option-checks.ts';
+import { checkEntry, checkOperateOptions, checkUpdateOptions } from '../calls/option-checks.ts';
+import { BOUNDS, LIFETIME, PREFIX, checkPlace } from '../calls/option-place.ts';
 import type {
   Applied,
   Change,
@@ -37,6 +28,7 @@ import type {
   HandleOptions,
   LeaseOptions,
   Merge,
+  Modification,
   OperateOptions,
   OperationOptions,
   PublishOptions,
@@ -71,6 +63,7 @@ import type { Lease } from './lease.ts';
 import { runMany } from './many.ts';
 import type { GotOne, PutOne } from './many.ts';
 import { planOfGets, planOfPuts } from './many-plans.ts';
+import { modify } from './modify.ts';
 import { operate } from './operate.ts';
 import { publish, subscribe } from './pubsub.ts';
 import type { Message } from './pubsub.ts';
@@ -80,7 +73,10 @@ import { Reader } from './reader.ts';
 import { renewToken } from './renew-token.ts';
 import { repeated } from './repeated.ts';
 import { expected } from './requests.ts';
+import { scan } from './scan.ts';
 import { Session } from './session.ts';
+import { setMany } from './set-many.ts';
+import type { Entries } from './set-many.ts';
 import { Setter } from './setter.ts';
 import { TypedClient } from './typed.ts';
 import type { TypedValues } from './typed.ts';
@@ -95,6 +91,7 @@ export type { ContextInput, KeyInput, KeyPart, ValueInput } from '../calls/input
 export type * from '../calls/options.ts';
 
 const STATUS_EVERY_MS = 1000;
+const UNREAD = 'putMany is no promise: iterate over its results, or await setMany instead.';
 
 /** A client of a cluster, or of a node in this process. One handles many requests at once. */
 export class Client {
@@ -105,6 +102,7 @@ export class Client {
   readonly #updater: Updater;
   readonly #ranges: Ranges;
   readonly #access: KeyAccess;
+  #hasWarned = false;
   readonly [INTERNALS]: Internals;
 
   /** Over any transport; `connect` and `clientOver` make the usual ones. Throws BAD_TIMEOUT. */
@@ -113,9 +111,14 @@ export class Client {
     this.#executor = new Executor(transport, parts, options);
     this.#reader = new Reader(this.#executor, session);
     this.#writer = new Writer(this.#executor, session);
-    this[INTERNALS] = { executor: this.#executor, reader: this.#reader, writer: this.#writer };
     this.#setter = new Setter(this.#executor);
     this.#updater = new Updater(this.#executor, this.#reader, this.#writer);
+    this[INTERNALS] = {
+      executor: this.#executor,
+      reader: this.#reader,
+      writer: this.#writer,
+      updater: this.#updater,
+    };
     this.#ranges = new Ranges(this.#executor, this.#reader, this.#writer);
     this.#access = {
       operate: (...args) => operate(this.#executor, ...args),
@@ -170,18 +173,40 @@ export class Client {
    * they leave no siblings.
    */
   async set(key: KeyInput, value: ValueInput, options: SetOptions = {}): Promise<void> {
+    checkPlace(arguments, 2, LIFETIME);
     const bytes = bytesToSend(value, 'text or bytes (for JSON, use db.as(json()).set)');
     return this.#setter.set(keyOf(key), bytes, options);
   }
 
+  /**
+   * Lets `change` make the next value of a key that `set` writes. If another write comes between, it
+   * starts over. Without `ttlMs` the expiry stays. Resolves to the value that it left.
+   */
+  async modify(
+    key: KeyInput,
+    change: Modification<Uint8Array, ValueInput>,
+    options: SetOptions = {},
+  ): Promise<Uint8Array | undefined> {
+    checkPlace(arguments, 2, LIFETIME);
+    return modify(this[INTERNALS], keyOf(key), change, options);
+  }
+
+  /** Sets each entry, with a deadline of its own. If any fails, it rejects with a `SetManyError`. */
+  async setMany(entries: Entries<ValueInput>, options: SetOptions = {}): Promise<void> {
+    checkPlace(arguments, 1, LIFETIME);
+    return setMany(this, entries, (value) => value, { ...options });
+  }
+
   /** Writes one value, replacing exactly what `context` has seen. */
   async put(key: KeyInput, value: ValueInput, options: WriteOptions = {}): Promise<Applied> {
+    checkPlace(arguments, 2, LIFETIME);
     const [name, bytes] = [keyOf(key), bytesToSend(value, 'text or bytes (for JSON, use putJson)')];
     return this.#executor.whole(options, (timed) => this.#writer.write(name, bytes, timed));
   }
 
   /** Like `put`, with the value written as JSON. */
   async putJson(key: KeyInput, value: unknown, options: WriteOptions = {}): Promise<Applied> {
+    checkPlace(arguments, 2, LIFETIME);
     return this.put(key, JSON.stringify(value), options);
   }
 
@@ -227,6 +252,7 @@ export class Client {
     change: (seen: never) => unknown,
     { keepTtl = false, ...options }: UpdateOptions & { readonly merge?: unknown } = {},
   ): Promise<Applied> {
+    checkPlace(arguments, 2, LIFETIME);
     checkUpdateOptions({ keepTtl });
     const name = keyOf(key);
     const merge = options.merge as Merge | AnyMergeable | undefined;
@@ -237,8 +263,8 @@ export class Client {
 
   /**
    * Lets a key of any type expire in `ttlMs`; with `Infinity`, never. Resolves to whether there is a
-   * key. A plain value is put again, so a concurrent delete may be undone until the expiry. Refuses
-   * siblings (TOO_MANY_SIBLINGS), and a value that it sees change (CONDITION_NOT_MET).
+   * key. Only a value that a put wrote is put again, which may undo a concurrent delete, and
+   * refuses siblings that differ (TOO_MANY_SIBLINGS).
    */
   async expire(key: KeyInput, ttlMs: number, options: ExpireOptions = {}): Promise<boolean> {
     return expire(this[INTERNALS], keyOf(key), ttlMs, options);
@@ -252,6 +278,7 @@ export class Client {
    *   await writeReport({ signal: lease.signal, fence: lease.token });
    */
   async lease(key: KeyInput, options: LeaseOptions): Promise<Lease> {
+    checkPlace(arguments, 1, LIFETIME);
     return acquireLease(this[INTERNALS], keyOf(key), options);
   }
 
@@ -264,6 +291,7 @@ export class Client {
     by: By = 1 as By,
     options: HandleOptions = {},
   ): Promise<Total<By>> {
+    checkPlace(arguments, 2, LIFETIME);
     const all = { ...options, bigint: typeof by === 'bigint' };
     return new CounterHandle<Total<By>>(this.#access, key, all).increment(by);
   }
@@ -273,6 +301,7 @@ export class Client {
     key: KeyInput,
     options: HandleOptions & { readonly bigint?: Big } = {},
   ): CounterHandle<Big extends true ? bigint : number> {
+    checkPlace(arguments, 1, LIFETIME);
     return new CounterHandle(this.#access, key, options);
   }
 
@@ -281,6 +310,7 @@ export class Client {
     key: KeyInput,
     options: HandleOptions & { readonly codec?: Codec<T> } = {},
   ): SetHandle<T> {
+    checkPlace(arguments, 1, LIFETIME);
     return new SetHandle(this.#access, key, options);
   }
 
@@ -289,6 +319,7 @@ export class Client {
     key: KeyInput,
     options: HandleOptions & { readonly codec?: Codec<T> } = {},
   ): MapHandle<T> {
+    checkPlace(arguments, 1, LIFETIME);
     return new MapHandle(this.#access, key, options);
   }
 
@@ -297,11 +328,13 @@ export class Client {
     key: KeyInput,
     options: HandleOptions & { readonly codec?: Codec<T> } = {},
   ): SortedSetHandle<T> {
+    checkPlace(arguments, 1, LIFETIME);
     return new SortedSetHandle(this.#access, key, options);
   }
 
   /** The list at `key`. Its elements are text, or what `codec` encodes. */
   listOf<T = string>(key: KeyInput, options: ListOptions<T> = {}): ListHandle<T> {
+    checkPlace(arguments, 1, LIFETIME);
     return new ListHandle(this.#access, key, options);
   }
 
@@ -343,12 +376,17 @@ export class Client {
     }[],
     options: PutOptions = {},
   ): AsyncIterableIterator<PutOne> {
+    checkPlace(arguments, 1, LIFETIME);
     const timed = this.#executor.timed(options);
-    for (const entry of entries) checkEntry(entry);
+    for (const entry of entries) checkEntry(entry, 'putMany');
     const puts = entries.map(({ key, value, context }) =>
       this.#writer.newPut(keyOf(key), bytesToSend(value), { ...timed, context }),
     );
-    return runMany(planOfPuts(puts, this.#writer, timed), this.#executor, timed);
+    return runMany(planOfPuts(puts, this.#writer, timed), this.#executor, timed, (count) => {
+      if (this.#hasWarned) return;
+      this.#hasWarned = true;
+      console.warn(`coterie: ${count} of ${puts.length} puts failed or were cancelled. ${UNREAD}`);
+    });
   }
 
   /**
@@ -357,6 +395,7 @@ export class Client {
    * are read while you iterate, each with its own deadline.
    */
   range(group: KeyPart, options: RangeOptions = {}): Range {
+    checkPlace(arguments, 1, BOUNDS);
     return this.#ranges.read(group, options);
   }
 
@@ -364,10 +403,11 @@ export class Client {
    * Deletes the rows that `range` reads, each by itself; what others write meanwhile stays. If it
    * fails, the error's `details.deleted` says how far it came, and it can be repeated.
    */
-  deleteRange(
+  async deleteRange(
     group: KeyPart,
     options: DeleteRangeOptions = {},
   ): Promise<{ readonly deleted: number }> {
+    checkPlace(arguments, 1, BOUNDS);
     return this.#ranges.delete(group, options);
   }
 
@@ -377,29 +417,8 @@ export class Client {
    * iterating.
    */
   async *scan(options: ScanOptions = {}): AsyncGenerator<Uint8Array, void, void> {
-    checkOperationOptions(options);
-    checkOneSite(options);
-    const { partition: only, pageSize: limit = 1000, groups = false } = options;
-    const database = checkedDatabase(options.database ?? 0);
-    const prefix = options.prefix?.length ? keyOf(options.prefix) : undefined;
-    const length = only === undefined ? (await this.ring(options)).partitions : 1;
-    for (const partition of Array.from({ length }, (_, each) => only ?? each)) {
-      let after: Uint8Array | undefined;
-      do {
-        const page = { type: 'scan', partition, limit, after, prefix, groups, database } as const;
-        const reply = await this.#executor.one((timeoutMs) => ({ ...page, timeoutMs }), options);
-        const { keys, next } = expected(reply, 'keys');
-        // Older nodes list all plain keys, whatever they are asked for.
-        const wanted = keys.filter(
-          (key) =>
-            key.startsWith(prefix ?? '') &&
-            isRowKey(key) === groups &&
-            databaseOf(key) === database,
-        );
-        for (const key of wanted) yield bytesOfKey(groupOf(key));
-        after = next;
-      } while (after !== undefined);
-    }
+    checkPlace(arguments, 0, PREFIX);
+    yield* scan(this.#executor, options);
   }
 
   /**
@@ -420,6 +439,7 @@ export class Client {
     group: KeyPart,
     options: WatchGroupOptions = {},
   ): AsyncGenerator<GroupChange, void, void> {
+    checkPlace(arguments, 1, BOUNDS);
     return watchGroup(this.#executor, group, options);
   }
 

@@ -48,6 +48,19 @@ const RETRIES_MAX = 10;
 const STRONG_RETRIES_MAX = 4;
 const DRAIN_MS = 2000;
 
+/**
+ * An error that was made when an answer came has only the socket's frames. Called after an `await`,
+ * this replaces them with the lines that wait for it.
+ */
+export const withCallerStack = <Thrown>(error: Thrown): Thrown => {
+  if (error instanceof CoterieError)
+    (Error as StackCapture).captureStackTrace?.(error, withCallerStack);
+  return error;
+};
+
+/** Not every browser has it. */
+type StackCapture = { captureStackTrace?(error: object, below: unknown): void };
+
 export class Executor {
   readonly clock: Clock;
   readonly random: Random;
@@ -129,6 +142,8 @@ export class Executor {
     this.#underWay += 1;
     try {
       return await task();
+    } catch (error) {
+      throw withCallerStack(error);
     } finally {
       this.#underWay -= 1;
       if (this.#underWay === 0) this.#drained();

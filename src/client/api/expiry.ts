@@ -2,11 +2,13 @@
  * Changes the expiry of a key of any type. A plain value gets its expiry from the put that writes
  * it.
  */
-import { CoterieError } from '../../core/base/errors.ts';
+import type { CoterieError, ErrorCode } from '../../core/base/errors.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { checkedCommands, expiring, succeeded } from '../calls/commands.ts';
+import type { Result } from '../calls/commands.ts';
 import { checkExpireOptions } from '../calls/option-checks.ts';
 import type { ExpireOptions, GetOptions } from '../calls/options.ts';
+import { onlyValueOf } from '../calls/values.ts';
 import type { Values } from '../calls/values.ts';
 import type { Internals } from './internals.ts';
 import { sendCommands } from './operate.ts';
@@ -26,37 +28,39 @@ export const plainValuesOf = async (
   }
 };
 
+/** Older nodes refuse `noplain` with these codes: the oldest, and for a signed token all. */
+const NOT_KNOWN: ReadonlySet<ErrorCode> = new Set(['UNKNOWN_OP', 'FORBIDDEN']);
+
 /**
- * Resolves to whether the key existed. PEXPIRE would drop all siblings but the newest, even if one
- * was written after the read here. So a plain value is put again instead, which replaces only what
- * was read.
+ * Resolves to whether the key existed. PEXPIRE would drop all plain siblings but the newest, so it
+ * runs only after `noplain` (RULES T11). A plain value is put again, which replaces only what was read.
  */
 export const expire = (
-  { executor, reader, writer }: Internals,
+  { executor, reader, updater, writer }: Internals,
   key: Key,
   ttlMs: number,
   options: ExpireOptions,
 ): Promise<boolean> => {
   checkExpireOptions(options);
-  const commands = checkedCommands(expiring(ttlMs, true));
-  return executor.whole(options, async (timed) => {
-    const read = await plainValuesOf((how) =>
-      reader.readFirst(key, { ...timed, ...how }, 'one-owner'),
-    );
-    if (read === undefined) {
-      const operation = { key, commands, stopsAtError: true };
-      const { results } = await sendCommands(executor, operation, timed, 'write');
-      return succeeded(results[0]!) === 1n;
-    }
-    const { state, values, context } = read;
-    if (state !== 'found') return false;
-    if (values.length > 1) {
-      const message =
-        `this key has ${values.length} values, and expire would drop all but one: ` +
-        'get them, and set the one to keep with a lifetime';
-      throw new CoterieError('TOO_MANY_SIBLINGS', message, { siblings: values.length });
-    }
-    await writer.write(key, values[0]!, { ...timed, context, ifContext: true, ttlMs });
-    return true;
+  const guarded = checkedCommands([['noplain'], ...expiring(ttlMs, true)]);
+  return executor.whole(options, (timed) => {
+    const send = async (commands: typeof guarded): Promise<readonly Result[]> =>
+      (await sendCommands(executor, { key, commands, stopsAtError: true }, timed, 'renewal'))
+        .results;
+    return updater.inTurn({ key, options: timed, kind: 'expire' }, async () => {
+      const [, renewed] = await send(guarded).catch((error: CoterieError) => {
+        if (NOT_KNOWN.has(error.code) || 'feature' in error.details) return [];
+        throw error;
+      });
+      if (renewed !== undefined) return succeeded(renewed) === 1n;
+      const read = await plainValuesOf((how) =>
+        reader.readFirst(key, { ...timed, ...how }, 'one-owner'),
+      );
+      if (read === undefined) return succeeded((await send(guarded.slice(1)))[0]!) === 1n;
+      const value = onlyValueOf(read, 'expire');
+      if (value === undefined) return false;
+      await writer.write(key, value, { ...timed, context: read.context, ifContext: true, ttlMs });
+      return true;
+    });
   });
 };

@@ -1,6 +1,7 @@
 /** The parts of a client on which leases and the stores of Keyv and express-session are built. */
 import type { Executor } from './executor.ts';
 import type { Reader } from './reader.ts';
+import type { Updater } from './updater.ts';
 import type { Writer } from './writer.ts';
 
 /** The property of a client that holds them. It is no part of the public API. */
@@ -10,4 +11,5 @@ export type Internals = {
   readonly executor: Executor;
   readonly reader: Reader;
   readonly writer: Writer;
+  readonly updater: Updater;
 };

@@ -8,6 +8,7 @@ import type { HandledRequest, PartReply } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
 import type { Applied } from '../calls/options.ts';
 import type { Values } from '../calls/values.ts';
+import { withCallerStack } from './executor.ts';
 import type { Executor, Timed } from './executor.ts';
 
 /** One result; `index` is the place of its key in the call. */
@@ -48,12 +49,13 @@ const asUnknown = (error = new CoterieError('CONNECTION_LOST', 'no answer')): Co
 
 /**
  * Begins at once, whether anybody iterates or not, and yields results as they arrive. A drained
- * close waits for them.
+ * close waits for them. `failedUnread` is called at the end if some failed and nobody has iterated.
  */
 export const runMany = <One extends GotOne | PutOne>(
   { sizes, request, take, single }: ManyPlan<One>,
   executor: Executor,
   options: Timed,
+  failedUnread?: (count: number) => void,
 ): AsyncGenerator<One | Failed, void, void> => {
   /** Those yielded are blanked, not shifted out, which would move all the others each time. */
   const ready: (One | { readonly index: number; readonly error: unknown } | undefined)[] = [];
@@ -118,13 +120,20 @@ export const runMany = <One extends GotOne | PutOne>(
   };
   executor
     .counted(() => Promise.all(LANES.map(lane)))
-    .catch((error: unknown) => sizes.forEach((_, index) => say({ index, error })));
+    .catch((error: unknown) => sizes.forEach((_, index) => say({ index, error })))
+    .then(() => {
+      const count = isRead ? 0 : ready.filter((one) => one?.error).length;
+      if (count > 0) failedUnread?.(count);
+    });
+  let isRead = false;
   return (async function* () {
+    isRead = true;
     for (let said = 0; said < sizes.length; said++) {
       while (ready.length <= said) await new Promise<void>((resolve) => (wake = resolve));
       const one = ready[said]!;
       ready[said] = undefined;
       if (one.error !== undefined && !(one.error instanceof CoterieError)) throw one.error;
+      withCallerStack(one.error);
       yield one as One | Failed;
     }
   })();

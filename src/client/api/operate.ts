@@ -23,12 +23,12 @@ export const operate = async (
   );
 };
 
-/** A `write` is repeated only if its key is strong. A `stamped` SET always is. */
+/** A `write` is repeated only if its key is strong. All other kinds always are. */
 export const sendCommands = async (
   executor: Executor,
   operation: Pick<OperateRequest, 'key' | 'commands' | 'stopsAtError'>,
   timed: Timed<OperateOptions>,
-  kind: 'read' | 'write' | 'stamped',
+  kind: 'read' | 'write' | 'stamped' | 'renewal',
 ): Promise<Operated> => {
   const { key } = operation;
   const { r, w, dw, scope } = timed;
@@ -36,13 +36,13 @@ export const sendCommands = async (
   const stamped = kind === 'stamped';
   let id: Pick<OperateRequest, 'putId' | 'writtenAt' | 'stamped'> | undefined;
   const build: BuildRequest = (timeoutMs, attempt) => {
-    if (!id && (stamped || (kind === 'write' && executor.isStrong(key)))) {
+    if (!id && (stamped || (kind !== 'read' && executor.isStrong(key)))) {
       const { atMs, rank } = executor.stamps.next(key);
       id = { putId: ranked(hexOf(executor.random.bytes(8)), rank), writtenAt: atMs, stamped };
     }
     return { timeoutMs, ...request, ...(id && { ...id, attempt }) };
   };
-  const reply = await executor.run(build, timed, { key, isUnrepeatable: kind !== 'read' });
+  const reply = await executor.run(build, timed, { key, isUnrepeatable: kind === 'write' });
   const { results, node, degraded } = expected(reply, 'operated');
   return { results, node, degraded };
 };

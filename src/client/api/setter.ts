@@ -3,7 +3,7 @@
  * request at any node (RULES T7).
  */
 import type { Key } from '../../core/base/ids.ts';
-import { checkedCommands, expiring, succeeded } from '../calls/commands.ts';
+import { setting, succeeded } from '../calls/commands.ts';
 import { checkSetOptions } from '../calls/option-checks.ts';
 import type { SetOptions } from '../calls/options.ts';
 import type { Executor } from './executor.ts';
@@ -31,12 +31,8 @@ export class Setter {
 
   set(key: Key, value: Uint8Array, options: SetOptions): Promise<void> {
     checkSetOptions(options);
-    const { ttlMs = Infinity, w, dw, scope } = options;
-    const expiry = options.ttlMs === undefined ? [] : expiring(ttlMs, true);
-    const commands = checkedCommands(
-      ttlMs === Infinity ? [['set', value], ...expiry] : [['set', value, 'px', ttlMs]],
-    );
-    const operation = { key, commands, stopsAtError: true };
+    const { ttlMs, w, dw, scope } = options;
+    const operation = { key, commands: setting(value, ttlMs), stopsAtError: true };
     return this.#executor.whole(
       options,
       (timed) =>

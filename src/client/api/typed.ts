@@ -1,10 +1,14 @@
 /** A client whose values pass through one codec: `client.as(json<Cart>())`. */
-import type { KeyInput, KeyPart } from '../calls/inputs.ts';
+import { CoterieError } from '../../core/base/errors.ts';
+import { isThenable } from '../../core/base/realms.ts';
+import type { KeyInput, KeyPart, ValueInput } from '../calls/inputs.ts';
+import { BOUNDS, LIFETIME, checkPlace } from '../calls/option-place.ts';
 import type {
   Applied,
   Change,
   DeleteRangeOptions,
   GetOptions,
+  Modification,
   RangeOptions,
   SetOptions,
   SiteReadOptions,
@@ -14,8 +18,11 @@ import type {
 } from '../calls/options.ts';
 import type { Values } from '../calls/values.ts';
 import type { Codec } from '../datatypes/codecs.ts';
+import type { GotOne, OneOf } from './many.ts';
 import { withCursor } from './ranges.ts';
 import type { Range, Row } from './ranges.ts';
+import { setMany } from './set-many.ts';
+import type { Entries } from './set-many.ts';
 import { mapped } from './watch-loop.ts';
 import type { GroupChange, WatchedValues } from './watches.ts';
 
@@ -35,7 +42,13 @@ export type BytesClient = {
   deleteRange(group: KeyPart, options: DeleteRangeOptions): Promise<{ readonly deleted: number }>;
   watch(key: KeyInput, options: SiteReadOptions): AsyncGenerator<WatchedValues, void, void>;
   watchGroup(group: KeyPart, options: WatchGroupOptions): AsyncGenerator<GroupChange, void, void>;
-  set(key: KeyInput, value: Uint8Array, options: SetOptions): Promise<void>;
+  getMany(keys: readonly KeyInput[], options: GetOptions): AsyncIterableIterator<GotOne>;
+  set(key: KeyInput, value: ValueInput, options: SetOptions): Promise<void>;
+  modify(
+    key: KeyInput,
+    change: Modification<Uint8Array>,
+    options: SetOptions,
+  ): Promise<Uint8Array | undefined>;
   put(key: KeyInput, value: Uint8Array, options: WriteOptions): Promise<Applied>;
   delete(key: KeyInput, options: WriteOptions): Promise<Applied>;
   update(
@@ -60,20 +73,37 @@ export class TypedClient<T> {
     return this.#typed(await this.#client.get(key, options));
   }
 
+  /** Like `Client.getMany`. A value that the codec cannot decode gives an `error` for its key. */
+  getMany(
+    keys: readonly KeyInput[],
+    options: GetOptions = {},
+  ): AsyncIterableIterator<OneOf<'values', TypedValues<T>>> {
+    return mapped(this.#client.getMany(keys, options) as AsyncGenerator<GotOne>, (one) => {
+      try {
+        return one.error ? one : { index: one.index, values: this.#typed(one.values) };
+      } catch (error) {
+        if (error instanceof CoterieError) return { index: one.index, error };
+        throw error;
+      }
+    });
+  }
+
   /** Like `Client.range`, with the siblings of each row decoded. */
   range(group: KeyPart, options: RangeOptions = {}): Range<TypedRow<T>> {
-    const rows = this.#client.range(group, options);
+    checkPlace(arguments, 1, BOUNDS);
+    const rows = this.#client.range(group, { ...options });
     return withCursor(
       mapped(rows, (row) => this.#typed(row)),
       () => rows.cursor,
     );
   }
 
-  deleteRange(
+  async deleteRange(
     group: KeyPart,
     options: DeleteRangeOptions = {},
   ): Promise<{ readonly deleted: number }> {
-    return this.#client.deleteRange(group, options);
+    checkPlace(arguments, 1, BOUNDS);
+    return this.#client.deleteRange(group, { ...options });
   }
 
   /** Like `Client.watch`, with the siblings of each state decoded. */
@@ -89,7 +119,8 @@ export class TypedClient<T> {
     group: KeyPart,
     options: WatchGroupOptions = {},
   ): AsyncGenerator<GroupChange<TypedRow<T>>, void, void> {
-    return mapped(this.#client.watchGroup(group, options), (change) =>
+    checkPlace(arguments, 1, BOUNDS);
+    return mapped(this.#client.watchGroup(group, { ...options }), (change) =>
       change.caughtUp || change.reset ? change : this.#typed(change),
     );
   }
@@ -103,6 +134,26 @@ export class TypedClient<T> {
 
   async set(key: KeyInput, value: T, options: SetOptions = {}): Promise<void> {
     return this.#client.set(key, this.#codec.encode(value), options);
+  }
+
+  /** Like `Client.modify`, with decoded values. */
+  async modify(
+    key: KeyInput,
+    change: Modification<T>,
+    options: SetOptions = {},
+  ): Promise<T | undefined> {
+    const codec = this.#codec;
+    const made: Modification<Uint8Array> = (old) =>
+      whenMade(change(old && codec.decode(old)), (next) =>
+        next === undefined ? undefined : codec.encode(next),
+      );
+    const left = await this.#client.modify(key, made, options);
+    return left && codec.decode(left);
+  }
+
+  async setMany(entries: Entries<T>, options: SetOptions = {}): Promise<void> {
+    checkPlace(arguments, 1, LIFETIME);
+    return setMany(this.#client, entries, (value) => this.#codec.encode(value), { ...options });
   }
 
   async put(key: KeyInput, value: T, options: WriteOptions = {}): Promise<Applied> {
@@ -119,13 +170,16 @@ export class TypedClient<T> {
     change: (siblings: readonly T[]) => T | Promise<T>,
     options: UpdateOptions = {},
   ): Promise<Applied> {
-    const encode = (value: T): Uint8Array => this.#codec.encode(value);
-    const made = (siblings: readonly Uint8Array[]): Uint8Array | Promise<Uint8Array> => {
-      const next = change(siblings.map((each) => this.#codec.decode(each)));
-      // Only an update whose change is async gives up its turn meanwhile.
-      const isAsync = typeof (next as Partial<Promise<T>> | undefined)?.then === 'function';
-      return isAsync ? Promise.resolve(next).then(encode) : encode(next as T);
-    };
+    const made = (siblings: readonly Uint8Array[]): Uint8Array | Promise<Uint8Array> =>
+      whenMade(change(siblings.map((each) => this.#codec.decode(each))), (next) =>
+        this.#codec.encode(next),
+      );
     return this.#client.update(key, made, options);
   }
 }
+
+/** Stays synchronous if it can: only a change that is async gives up its turn meanwhile. */
+const whenMade = <From, To>(
+  made: From | PromiseLike<From>,
+  map: (made: From) => To,
+): To | Promise<To> => (isThenable(made) ? Promise.resolve(made).then(map) : map(made));

@@ -10,11 +10,12 @@
  * would have to merge those of all others.
  *
  * The write of a strong key is a compare-and-set. Its updates go one at a time, and one that loses
- * against another client starts over, however often.
+ * against another client starts over, however often. So does a `modify`, within its deadline.
  */
 import { CoterieError } from '../../core/base/errors.ts';
 import { hexOf, showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { isThenable } from '../../core/base/realms.ts';
 import { bytesOf } from '../calls/inputs.ts';
 import type { ValueInput } from '../calls/inputs.ts';
 import type { Applied, Merge, UpdateOptions } from '../calls/options.ts';
@@ -38,7 +39,10 @@ export type Update = {
 };
 
 /** A read of a key and a write that depends on it. */
-type Turn = Pick<Update, 'key' | 'options'>;
+type Turn = Pick<Update, 'key' | 'options'> & {
+  /** These start over only after a conflict, and as often as their one deadline allows. */
+  readonly kind?: 'modify' | 'expire';
+};
 
 /** As many requests for one key as a busy node lets wait. */
 const AT_ONCE = 8;
@@ -65,13 +69,13 @@ export class Updater {
   }
 
   run(update: Update): Promise<Applied> {
-    return this.#inTurn(update, () => this.#once(update));
+    return this.inTurn(update, () => this.#once(update));
   }
 
   /** Deletes what it reads. Of many deletes at once each leaves a sibling, too, if only a tombstone. */
   delete(turn: Turn): Promise<Applied> {
     const { key, options } = turn;
-    return this.#inTurn(turn, async () => {
+    return this.inTurn(turn, async () => {
       const read = await this.#reader
         .readFirst(key, { ...options, typed: true })
         .catch(unlessDamaged);
@@ -82,20 +86,22 @@ export class Updater {
   }
 
   /** Does it `once` and, if nothing was written because the context was old, again. */
-  async #inTurn(turn: Turn, once: () => Promise<Applied>): Promise<Applied> {
-    const { key, options } = turn;
+  async inTurn<T>(turn: Turn, once: () => Promise<T>): Promise<T> {
+    const { key, options, kind } = turn;
     const { clock, random, events } = this.#executor;
     let conflicts = 0;
     for (let round = 1; ; round++) {
+      let pauseMs: number;
       await this.#enter(turn);
       // Contention alone does not use up the default deadline: each try gets all of it.
-      if (this.#executor.isStrong(key) && options.timeoutMs === undefined) {
+      if (!kind && this.#executor.isStrong(key) && options.timeoutMs === undefined) {
         Object.assign(options, { deadlineMs: this.#executor.timed({}).deadlineMs });
       }
       try {
         return await once();
       } catch (error) {
-        if (this.#executor.isStrong(key) && isConflict(error)) {
+        if (kind && isConflict(error)) round = Math.min(round, STRONG_BACKOFF_ROUND);
+        else if (this.#executor.isStrong(key) && isConflict(error)) {
           round = Math.min(round, STRONG_BACKOFF_ROUND);
           if (++conflicts % STARVED_CONFLICTS === 0) {
             events.emit({ type: 'update-starved', key: showKey(key), conflicts });
@@ -105,12 +111,15 @@ export class Updater {
         if (error instanceof CoterieError && error.details['strong']) {
           for (const begin of this.#lineOf(key).waiting) begin();
         }
-        if (round >= ROUNDS_MAX || !mayHelp(error, options)) throw error;
+        if (round >= ROUNDS_MAX || !(kind ? isConflict(error) : mayHelp(error, options)))
+          throw error;
+        pauseMs = jitteredMs(random, round);
+        if (kind && clock.monotonicMs() + pauseMs >= options.deadlineMs) throw error;
       } finally {
-        this.#leave(key);
+        this.#leave(turn);
       }
       // Or clients that update one key would meet again and again.
-      await pause(clock, jitteredMs(random, round), options.signal);
+      await pause(clock, pauseMs, options.signal);
     }
   }
 
@@ -144,7 +153,7 @@ export class Updater {
     taken: Map<string, number>,
   ): Promise<Uint8Array> {
     const { change, merge } = update;
-    const changed = (seen: unknown) => this.#changed(update, change(seen as never));
+    const changed = (seen: unknown) => this.changed(update, change(seen as never));
     if (typeof merge !== 'object') {
       const seen = merge === undefined ? siblings : mergedOf(siblings, merge);
       return bytesOf((await changed(seen)) as ValueInput);
@@ -159,10 +168,10 @@ export class Updater {
   }
 
   /** What the caller's change resolves to. It may take long, so others take their turns meanwhile. */
-  async #changed(update: Update, made: unknown): Promise<unknown> {
-    if (!(made instanceof Promise)) return made;
+  async changed(update: Turn, made: unknown): Promise<unknown> {
+    if (!isThenable(made)) return made;
     const { key, options } = update;
-    this.#leave(key);
+    this.#leave(update);
     const ends = new Set<() => void>();
     const late = this.#untilLate(update, ends).then(() => {
       const code = options.signal?.aborted === true ? 'CANCELLED' : 'TIMEOUT';
@@ -181,19 +190,21 @@ export class Updater {
   /** Waits for a turn. One that comes too late is taken as well: then no time is left to read. */
   async #enter(turn: Turn): Promise<void> {
     const { underWay, waiting } = this.#lineOf(turn.key);
-    if (underWay >= this.#atOnce(turn.key)) await this.#untilLate(turn, waiting);
+    if (underWay >= this.#atOnce(turn)) await this.#untilLate(turn, waiting);
     this.#lineOf(turn.key).underWay += 1;
   }
 
-  #leave(key: Key): void {
+  #leave(turn: Turn): void {
+    const { key } = turn;
     const line = this.#lineOf(key);
     line.underWay -= 1;
     const [next] = line.waiting;
-    if (next !== undefined && line.underWay < this.#atOnce(key)) next();
+    if (next !== undefined && line.underWay < this.#atOnce(turn)) next();
     else if (line.underWay === 0) this.#lines.delete(key);
   }
 
-  #atOnce(key: Key): number {
+  #atOnce({ key, kind }: Turn): number {
+    if (kind !== undefined) return kind === 'modify' ? 1 : AT_ONCE;
     return this.#executor.isStrong(key) ? 1 : AT_ONCE;
   }
 

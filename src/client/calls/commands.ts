@@ -79,3 +79,15 @@ export const expiring = (ttlMs: number, renew: boolean): readonly CommandInput[]
   if (ttlMs === Infinity) return [['pexpire', A_DAY_MS], ['persist']];
   return [renew ? ['pexpire', ttlMs] : ['pexpire', ttlMs, 'nx']];
 };
+
+/** Returns the commands that set a string with its lifetime, and with these options of SET. */
+export const setting = (
+  value: Uint8Array,
+  ttlMs: number | undefined,
+  options: readonly ValueInput[] = [],
+): OperateRequest['commands'] => {
+  const set: CommandInput = ['set', value, ...options];
+  if (ttlMs === undefined) return checkedCommands([set]);
+  const expiry = expiring(ttlMs, true);
+  return checkedCommands(ttlMs === Infinity ? [set, ...expiry] : [[...set, 'px', ttlMs]]);
+};

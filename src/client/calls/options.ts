@@ -134,6 +134,10 @@ export type LeaseOptions = {
 export type Merge = (siblings: readonly Uint8Array[]) => ValueInput;
 /** Makes the next value. */
 export type Change<Seen> = (seen: Seen) => ValueInput | Promise<ValueInput>;
+/** Gets `undefined` if there is no key, and returns `undefined` to write nothing. */
+export type Modification<Old, New = Old> = (
+  old: Old | undefined,
+) => New | undefined | PromiseLike<New | undefined>;
 
 export type Applied = {
   readonly outcome: 'applied';

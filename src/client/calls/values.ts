@@ -1,4 +1,5 @@
 /** What a get returns: the siblings of a key, and the context that lets a put replace them. */
+import { sameBytes } from '../../core/base/bytes.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import type { KeyState } from '../../core/record/record.ts';
 import type { TypedContent, ValueReply } from '../../wire/client-messages.ts';
@@ -87,6 +88,15 @@ export class Values {
     return this.decoded(json<T>());
   }
 }
+
+/** Takes equal siblings as one value. Throws CoterieError TOO_MANY_SIBLINGS for different ones. */
+export const onlyValueOf = ({ values }: Values, method: string): Uint8Array | undefined => {
+  if (values.every((value) => sameBytes(value, values[0]!))) return values[0];
+  const message =
+    `this key has ${values.length} values, and ${method} would drop all but one: ` +
+    'get them, and set the one to keep';
+  throw new CoterieError('TOO_MANY_SIBLINGS', message, { siblings: values.length });
+};
 
 const plainOf = ({ values, content }: Values): readonly Uint8Array[] => {
   if (content !== undefined && values.length === 0) throw wrongType(content.type, 'a plain value');

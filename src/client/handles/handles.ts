@@ -14,6 +14,7 @@ import type { CommandInput, Result } from '../calls/commands.ts';
 import { bytesOfPart, keyOf } from '../calls/inputs.ts';
 import type { KeyInput, KeyPart } from '../calls/inputs.ts';
 import { checkHandleOptions } from '../calls/option-checks.ts';
+import { checkNoLifetime } from '../calls/option-place.ts';
 import type { HandleOptions, OperateOptions, SiteReadOptions } from '../calls/options.ts';
 import { wrongType } from '../calls/values.ts';
 import type { Values } from '../calls/values.ts';
@@ -146,12 +147,14 @@ export class CounterHandle<N extends number | bigint = number> extends Handle<N,
 
   /** Resolves to the new total. */
   async increment(by: number | bigint = 1): Promise<N> {
+    checkNoLifetime(arguments, 1);
     const total = await this.change(['incrby', checkedInteger(by)]);
     return totalOf(total as bigint, this.isBig, 'unknown') as N;
   }
 
   /** Replaces a key of any type, and keeps its expiry. Concurrent increments are added. */
   async set(total: number | bigint): Promise<void> {
+    checkNoLifetime(arguments, 1);
     await this.change(['set', checkedInteger(total), 'keepttl']);
   }
 
@@ -219,6 +222,7 @@ export class MapHandle<T = string> extends Handle<Map<string, T>, T> {
 
   /** Resolves to whether the field was new. */
   async set(field: KeyPart, value: T): Promise<boolean> {
+    checkNoLifetime(arguments, 2);
     return (await this.setAll([[field, value]])) === 1;
   }
 
@@ -226,6 +230,7 @@ export class MapHandle<T = string> extends Handle<Map<string, T>, T> {
   async setAll(
     fields: Iterable<readonly [KeyPart, T]> | Readonly<Record<string, T>>,
   ): Promise<number> {
+    checkNoLifetime(arguments, 1);
     const pairs = Symbol.iterator in fields ? [...fields] : Object.entries(fields);
     const args = pairs.flatMap(([field, value]) => [fieldOf(field), this.codec.encode(value)]);
     return this.count('hset', args);
@@ -241,6 +246,7 @@ export class MapHandle<T = string> extends Handle<Map<string, T>, T> {
     field: KeyPart,
     by: By = 1 as By,
   ): Promise<Total<By>> {
+    checkNoLifetime(arguments, 2);
     const total = await this.change(['hincrby', fieldOf(field), checkedInteger(by)]);
     return totalOf(total as bigint, typeof by === 'bigint', 'unknown') as Total<By>;
   }

@@ -8,6 +8,7 @@ import { badArgument } from '../../wire/fields.ts';
 import { scoreOf } from '../../wire/operation-codec.ts';
 import type { CommandInput } from '../calls/commands.ts';
 import type { KeyInput } from '../calls/inputs.ts';
+import { checkNoLifetime } from '../calls/option-place.ts';
 import { Handle, contentAs } from './handles.ts';
 import type { AllOptions, Shown } from './handles.ts';
 import type { KeyAccess } from './key-access.ts';
@@ -46,11 +47,13 @@ export class SortedSetHandle<T = string> extends Handle<Scored<T>[], T> {
 
   /** Adds the member, or replaces its score. Resolves to whether it was new. */
   async add(member: T, score: number): Promise<boolean> {
+    checkNoLifetime(arguments, 2);
     return (await this.change(['zadd', String(score), this.codec.encode(member)])) === 1n;
   }
 
   /** Resolves to the new score. A new member begins at 0. */
   async increment(member: T, by = 1): Promise<number> {
+    checkNoLifetime(arguments, 2);
     const score = await this.change(['zincrby', String(by), this.codec.encode(member)]);
     return scoreOf(score as Uint8Array);
   }

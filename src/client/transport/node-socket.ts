@@ -39,6 +39,7 @@ const failureOf = (address: string, { message }: Error): string => {
 };
 
 const socketsWith = (options: ClientOptions): Sockets => ({
+  pingEveryMs: HEARTBEAT_MS,
   dial: (address, events) => {
     const ws = new WebSocket(`${address}/v1`, SUBPROTOCOL, {
       perMessageDeflate: false,

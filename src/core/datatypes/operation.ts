@@ -7,6 +7,7 @@ import { knob } from '../base/knobs.ts';
 import type { Knob } from '../base/knobs.ts';
 import { ENTRY_STEPS, isSliced, whole } from '../base/slices.ts';
 import type { Slices } from '../base/slices.ts';
+import type { RecordOfKey } from '../record/record.ts';
 import type { ScriptEngine } from './commands/scripts.ts';
 import { wrongArity } from './commands/spec.ts';
 import { COMMANDS } from './commands/table.ts';
@@ -35,6 +36,8 @@ export type Stamped = { readonly stamp?: Stamp | undefined };
 /** What commands may use besides the key's state. */
 export type Environment = {
   readonly key: Key;
+  /** What the state was read from, unless the key is strong. */
+  readonly record?: RecordOfKey;
   readonly scripts?: ScriptEngine | undefined;
   /** Gives an integer from 0 up to `bound`. */
   readonly random: { integer(bound: number): number };

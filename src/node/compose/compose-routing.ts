@@ -23,7 +23,7 @@ type Dependencies = Pick<
   RuntimeComponents,
   'self' | 'config' | 'clock' | 'trace' | 'stages' | 'turns' | 'prefixDefaults'
 > &
-  Pick<ClusterComponents, 'ring' | 'clocks' | 'deadlines' | 'peers'> &
+  Pick<ClusterComponents, 'ring' | 'phases' | 'clocks' | 'deadlines' | 'peers'> &
   Pick<StorageComponents, 'store' | 'witness'> &
   Pick<
     RequestComponents,
@@ -66,6 +66,7 @@ export const composeRouting = (
       trace,
       config,
       ring,
+      phases: dependencies.phases,
       replica,
       store,
       rounds,

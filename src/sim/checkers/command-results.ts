@@ -23,6 +23,7 @@ const ENVIRONMENT = { key: keyOfText('model'), random: { integer: (): number => 
 const UNJUDGED: ReadonlySet<string> = new Set([
   ...Object.keys({ ...EXPIRY_COMMANDS, ...RANDOM_COMMANDS }),
   'memory',
+  'noplain',
 ]);
 
 /** These commands list entries in any order. The number says how many items make one entry. */

@@ -20,6 +20,7 @@ const ARGUMENTS: Readonly<Record<ValueType | 'any', Readonly<Record<string, stri
     touch: '',
     type: '',
     memory: '',
+    noplain: '',
     expire: 'INT',
     pexpire: 'INT00 gt',
     expireat: 'SECONDS nx',

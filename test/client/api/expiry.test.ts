@@ -4,7 +4,7 @@ import { counter } from '../../../src/client/datatypes/causal-types.ts';
 import { json } from '../../../src/client/datatypes/codecs.ts';
 import { parsePrefixDefaults } from '../../../src/node/requests/coordinator/prefix-defaults.ts';
 import { suite } from '../../suite.ts';
-import { simulated } from '../simulated.ts';
+import { loseAnswer, simulated } from '../simulated.ts';
 
 const expiry = suite('expiries');
 const DEFAULTS = parsePrefixDefaults(['brief:=ttl:5s']);
@@ -86,19 +86,43 @@ story('expire gives a key of any type a lifetime, and takes it away', async (db)
   }
 });
 
-story('expire loses no value that is written after its read', async (db, { connect }) => {
-  for (const [write, kept] of Object.entries({ put: ['a', 'b'], set: ['b'] })) {
-    await db[write](write, 'a');
-    const { client: overtaken, link } = connect(0);
-    const { send } = link;
-    link.send = async (request, reply) => {
-      if (request.type === 'put') await db[write](write, 'b', { w: 3 });
-      send(request, reply);
-    };
-    await assert.rejects(overtaken.expire(write, 1), { code: 'CONDITION_NOT_MET' });
-    assert.deepEqual((await db.get(write)).texts().toSorted(), kept);
+story('expire loses no value that is put after its read', async (db, { connect }) => {
+  await db.put('k', 'a');
+  const { client: overtaken, link } = connect(0);
+  const { send } = link;
+  link.send = async (request, reply) => {
+    if (request.type === 'put') await db.put('k', 'b', { w: 3 });
+    send(request, reply);
+  };
+  await assert.rejects(overtaken.expire('k', 1), { code: 'TOO_MANY_SIBLINGS', outcome: 'refused' });
+  assert.deepEqual((await db.get('k')).texts().toSorted(), ['a', 'b']);
+});
+
+story('renewals at once all succeed, and leave one value of a set', async (db, { connect }) => {
+  const clients = [0, 1, 2, 0].map((at) => connect(at).client);
+  for (const key of ['set', 'put', 's:set', 's:put']) {
+    await db[key.slice(-3)](key, 'v');
+    for (const ttlMs of [90_000, 60_000]) {
+      const found = await Promise.all(clients.map((client) => client.expire(key, ttlMs)));
+      assert.deepEqual(found, [true, true, true, true]);
+    }
+    if (key === 'put') await db.expire(key, 60_000);
+    const read = await db.get(key);
+    assert.deepEqual(read.texts(), ['v'], key);
+    assert.equal(Math.round((read.expiresAtMs - db.nowMs()) / 10_000), 6);
   }
-  await assert.rejects(db.expire('put', 1), { code: 'TOO_MANY_SIBLINGS', outcome: 'refused' });
+});
+
+story('expire is repeated if its answer is lost, or its owner dies', async (db, cluster) => {
+  const { node } = await db.operate('k', [['set', 'v']]);
+  const { hosts } = cluster.world;
+  const { client, link } = cluster.connect(hosts.findIndex(({ id }) => id !== node));
+  loseAnswer(link, 'operate');
+  assert.equal(await client.expire('k', 90_000), true);
+  const renewing = client.expire('k', 30_000);
+  cluster.world.crash(hosts.find(({ id }) => id === node));
+  assert.equal(await renewing, true);
+  assert.ok((await expiryOf(client, 'k')) <= client.nowMs() + 30_000);
 });
 
 expiry.run();

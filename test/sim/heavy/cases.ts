@@ -296,6 +296,7 @@ const REQUEST_CASES = [
     name: 'operate sadd',
     send: (at) => operate(`own:${at}`, ['sadd', ...names(scaled(ARGUMENTS_MAX))]),
   },
+  { name: 'operate noplain', send: () => operate('hash', ['noplain']) },
   { name: 'operate evalro', error, send: () => operate('hash', ['evalro', SCRIPT]) },
   request('scan', { partition: 0, limit: scaled(SCAN_LIMIT_MAX) }),
   request('range', { ...GROUP, limit: ROWS }),

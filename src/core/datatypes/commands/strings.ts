@@ -1,4 +1,5 @@
 /** The commands of strings and counters. */
+import { sameBytes } from '../../base/bytes.ts';
 import type { Draft } from '../draft.ts';
 import { INTEGER_MIN } from '../integers.ts';
 import { checkString } from '../limits.ts';
@@ -30,11 +31,14 @@ const SET_OPTIONS: OptionKinds = new Map([
   ['keepttl', 'expiry'],
   ['nx', 'condition'],
   ['xx', 'condition'],
+  ['ifeq', 'condition'],
   ['get', 'get'],
 ]);
 
 type Options = {
   condition?: string;
+  /** The argument of IFEQ. */
+  expected?: Uint8Array;
   get?: string;
   expiry?: string;
   time?: { readonly amount: Uint8Array; readonly form: TimeForm };
@@ -49,7 +53,11 @@ const optionsOf = (args: Args, kinds: OptionKinds): Options => {
       throw new CommandError(SYNTAX_ERROR);
     }
     options[kind] = name;
-    if (name in TIME_FORMS) {
+    if (name === 'ifeq') {
+      const expected = args[++at];
+      if (expected === undefined || options.expected) throw new CommandError(SYNTAX_ERROR);
+      options.expected = expected;
+    } else if (name in TIME_FORMS) {
       const amount = args[++at];
       if (amount === undefined) throw new CommandError(SYNTAX_ERROR);
       options.time = { amount, form: TIME_FORMS[name as keyof typeof TIME_FORMS] };
@@ -58,12 +66,17 @@ const optionsOf = (args: Args, kinds: OptionKinds): Options => {
   return options;
 };
 
+const holds = (draft: Draft, expected: Uint8Array): boolean => {
+  const value = draft.string();
+  return value !== undefined && sameBytes(value, expected);
+};
+
 const set = (draft: Draft, args: Args): Result => {
-  const { condition, get, expiry, time } = optionsOf(args.slice(1), SET_OPTIONS);
+  const { condition, expected, get, expiry, time } = optionsOf(args.slice(1), SET_OPTIONS);
   const at = time === undefined ? Infinity : positiveTimeOf(draft, time.amount, time.form, 'set');
   const before = get === undefined ? undefined : (draft.string() ?? null);
   const isRefused = condition === (draft.type === 'none' ? 'xx' : 'nx');
-  if (isRefused) return before ?? null;
+  if (isRefused || (expected !== undefined && !holds(draft, expected))) return before ?? null;
   if (at <= draft.nowMs) draft.delete();
   else draft.setString(args[0]!, expiry === 'keepttl' ? 'keep' : at);
   return before === undefined ? OK : before;

@@ -1,7 +1,9 @@
 /** The commands that operations are made of, by name. */
+import { EMPTY_RECORD, expired, liveSiblings } from '../../record/record.ts';
+import { CommandError, OK } from '../results.ts';
 import { DATA_COMMANDS } from './data.ts';
 import { EVAL_COMMANDS } from './scripts.ts';
-import { reading } from './spec.ts';
+import { reading, writing } from './spec.ts';
 import type { CommandSpec } from './spec.ts';
 
 export type { CommandSpec };
@@ -12,8 +14,18 @@ const MEMORY = reading(0, (draft) => {
   return bytes === undefined ? null : BigInt(bytes);
 });
 
+/**
+ * Fails if the key has a value that a put wrote (RULES T11). It counts as a write, since only the
+ * node that applies writes can tell. An older release answers that it is unknown.
+ */
+const NO_PLAIN = writing(0, ({ nowMs }, _, { record = EMPTY_RECORD }) => {
+  if (liveSiblings(record).every((it) => it.isTyped === true || expired(it, nowMs))) return OK;
+  throw new CommandError('PLAIN the key has a value that a put wrote');
+});
+
 export const COMMANDS: ReadonlyMap<string, CommandSpec> = new Map([
   ...DATA_COMMANDS,
   ...Object.entries(EVAL_COMMANDS),
   ['memory', MEMORY],
+  ['noplain', NO_PLAIN],
 ]);

@@ -6,6 +6,7 @@ import { databaseOf } from '../../../core/base/databases.ts';
 import { CoterieError } from '../../../core/base/errors.ts';
 import { byteString } from '../../../core/base/ids.ts';
 import type { Key } from '../../../core/base/ids.ts';
+import { optionOf } from '../../../core/datatypes/commands/spec.ts';
 import { isReadOnly } from '../../../core/datatypes/operation.ts';
 import type { Command } from '../../../core/datatypes/operation.ts';
 import { MANY_MAX, SIGNED_TIMEOUT_MS_MAX } from '../../../wire/client-messages.ts';
@@ -53,7 +54,7 @@ const USUAL: Readonly<Record<string, unknown>> = { strict: false, scope: 'site',
 export const SIGNED_COMMANDS: ReadonlySet<string> = setOf(`get set del incrby pttl pexpire persist
   smembers scard sismember sadd srem hgetall hlen hexists hget hset hdel hincrby
   zrange zrevrangebyscore zcard zscore zrevrank zadd zincrby zrem zremrangebyscore
-  lrange llen rpush ltrim rpop lpop`);
+  lrange llen rpush ltrim rpop lpop noplain`);
 
 /**
  * The arguments of these commands, from the index `from` on, must match `options`. A captured
@@ -140,12 +141,16 @@ const commandRefusal = (
   if (name === 'persist') return lifetimeRefusal(key, Infinity, terms);
   if (OPTIONS[name] === undefined) return undefined;
   const [from, form] = OPTIONS[name];
-  const words = args.slice(from);
+  const words = args.slice(from + (name === 'set' ? conditionLength(args) : 0));
   const isShort = words.length <= 2 && words.every(({ length }) => length <= OPTION_BYTES_MAX);
   const options = isShort ? form.exec(words.map((word) => byteString(word)).join(' ')) : null;
   if (options === null) return forbidden(`these options of ${name}`);
   return lifetimeRefusal(key, Number(options[1] ?? 0), terms);
 };
+
+/** How many arguments after the value of a SET are `NX`, or `IFEQ` and its value. */
+const conditionLength = ([, word]: Command['args']): number =>
+  word === undefined ? 0 : ['nx', 'ifeq'].indexOf(optionOf(word)) + 1;
 
 const dateRefusal = (writtenAt: number, { nowMs }: RequestTerms): CoterieError | undefined => {
   if (writtenAt <= nowMs + AHEAD_MS_MAX) return undefined;

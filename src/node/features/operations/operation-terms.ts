@@ -1,5 +1,4 @@
-/** The quorums of an operation, the node that applies it, and the reasons to refuse it (RULES T1). */
-import type { Key, NodeId } from '../../../core/base/ids.ts';
+/** The quorums of an operation, and the reasons to refuse it (RULES T1). */
 import type { OperationCommand } from '../../../wire/operation-messages.ts';
 import type { FailedReply } from '../../../wire/peer-messages.ts';
 import { defaultsOf } from '../../requests/coordinator/prefix-defaults.ts';
@@ -34,22 +33,5 @@ export const writeRefusal = (
     quorumRefusal(quorums, quorums.n, false) ??
     reachRefusal(ring.ownersIn(partition), inReach, Math.max(quorums.w, quorums.dw)) ??
     sites.refusalOf(operation)
-  );
-};
-
-/** Owners go by rank, slow ones too, so that all nodes choose the same. Then come the fallbacks. */
-export const applierOf = (
-  key: Key,
-  passedOver: readonly NodeId[],
-  { ring, phases }: Dependencies,
-): NodeId | undefined => {
-  const { partition } = ring.placeOf(key);
-  const owners = ring.ownersIn(partition);
-  const isLeft = (node: NodeId): boolean =>
-    ring.healthOf(node) !== 'down' && phases.of(node) !== 'stopping' && !passedOver.includes(node);
-  return (
-    owners.find((node) => isLeft(node) && phases.of(node) !== 'returning') ??
-    owners.find(isLeft) ??
-    ring.readersIn(partition, 'anyone').find(isLeft)
   );
 };

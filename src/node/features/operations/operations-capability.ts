@@ -1,5 +1,6 @@
 /** Applies operations on typed keys, for this node's clients and for other nodes (RULES T). */
 import { isReadOnly, needsCollections } from '../../../core/datatypes/operation.ts';
+import type { Operation } from '../../../core/datatypes/operation.ts';
 import { COLLECTIONS, DATATYPES } from '../../../core/ring/features.ts';
 import type { Capability } from '../../runtime/capability/capability.ts';
 import { roleOn } from '../../runtime/capability/client-requests.ts';
@@ -11,21 +12,27 @@ import { OpenOperations } from './open-operations.ts';
 import { Operations } from './operations.ts';
 
 const REPEATED = failed('RETRY_TOO_OLD', 'only a strong key recognises the repeat of an operation');
+const NO_TYPES = failed('UNKNOWN_OP', 'this cluster has no typed keys yet');
 
 export const operating = (dependencies: Dependencies): Capability => {
-  const { ring, turns } = dependencies;
+  const { features, ring, turns } = dependencies;
   const open = new OpenOperations(dependencies);
   const operations = new Operations(dependencies, open);
+  /** Its client can write a plain value instead, and need not wait for the feature (T11). */
+  const needsNoTypes = ({ commands }: Operation): boolean =>
+    commands[0]?.name === 'noplain' && !features.enabled.includes(DATATYPES);
   return {
     requests: {
       operate: {
         needs: (request) => roleOn(isReadOnly(request) ? 'read' : 'write', request.key),
         feature: (request) => {
           if (needsCollections(request)) return COLLECTIONS;
-          return operations.isReadHere(request) ? undefined : DATATYPES;
+          return operations.isReadHere(request) || needsNoTypes(request) ? undefined : DATATYPES;
         },
         handle: (request, answer, deadline) => {
-          if (request.stamped) operateStamped(dependencies, operations, request, deadline, answer);
+          if (needsNoTypes(request)) answer(NO_TYPES);
+          else if (request.stamped)
+            operateStamped(dependencies, operations, request, deadline, answer);
           else if ((request.attempt ?? 1) === 1) operations.operate(request, deadline, answer);
           else answer(REPEATED);
         },

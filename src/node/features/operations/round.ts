@@ -135,7 +135,12 @@ function* computed(
   const endsBefore = (next: Waiting): boolean =>
     steps > LONG_TURNS * config.turnStepsMax || (turn !== firstTurn && isOver(next));
   const operations = taken(timely, round, endsBefore);
-  const slices = applying(open.state, operations, write, { key, scripts, random });
+  const slices = applying(open.state, operations, write, {
+    key,
+    scripts,
+    random,
+    record: open.record,
+  });
   let next = slices.next();
   for (; next.done !== true; next = slices.next()) {
     steps += next.value;

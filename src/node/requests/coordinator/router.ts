@@ -13,7 +13,7 @@
 import type { GetInput, GetPorts, GetReply } from '../../../../actors/get.ts';
 import { getMachine } from '../../../../actors/get.ts';
 import { forwardMachine } from '../../../../actors/forward.ts';
-import type { ForwardInput } from '../../../../actors/forward.ts';
+import type { ForwardInput, ForwardPorts } from '../../../../actors/forward.ts';
 import { putMachine } from '../../../../actors/put.ts';
 import type { PutInput } from '../../../../actors/put.ts';
 import type { Deadline } from '../../../core/base/deadline.ts';
@@ -36,6 +36,7 @@ import type {
 } from '../../../wire/peer-messages.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
 import type { Config } from '../../runtime/config/config.ts';
+import type { Phases } from '../../runtime/ring/phases.ts';
 import type { RingView } from '../../runtime/ring/ring-view.ts';
 import type { RecordStore } from '../../storage/store/record-store.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
@@ -52,6 +53,7 @@ import type {
 import type { CoordinatorPorts } from './coordinator-ports.ts';
 import { Crowds } from './crowds.ts';
 import type { Nursery } from './nursery.ts';
+import { applierOfDelete } from './ordered-deletes.ts';
 import { defaultsOf, resolved, writeQuorums } from './prefix-defaults.ts';
 import type {
   ClientPut,
@@ -86,6 +88,7 @@ export type RouterParts = {
   readonly trace: Trace;
   readonly config: Config;
   readonly ring: RingView;
+  readonly phases: Phases;
   readonly replica: Replica;
   readonly store: Pick<RecordStore, 'refusalOf'>;
   readonly rounds: Pick<ReapRounds, 'lower'>;
@@ -111,6 +114,7 @@ export class Router {
   readonly #throttle: Throttle;
   readonly #getPorts: GetPorts;
   readonly #roundPorts: GetPorts;
+  readonly #forwardPorts: ForwardPorts;
   /** Starts the coordinators of requests that are checked and counted already. */
   readonly shared: SharedCoordinators;
   readonly #batches: Batches;
@@ -133,6 +137,13 @@ export class Router {
       },
     };
     this.#roundPorts = { ...this.#getPorts, read: parts.ports.readForRound };
+    this.#forwardPorts = {
+      ...parts.ports.forward,
+      forward: (request, put, to) => {
+        if (to !== parts.self) return parts.ports.forward.forward(request, put, to);
+        this.forwarded(put, put.deadline!, (it) => parts.ports.forwardReplied(to, request, it));
+      },
+    };
     this.shared = {
       read: (get, deadline, members, reply) => this.#read(get, deadline, reply, members),
       readAhead: (put, members, then) => {
@@ -275,11 +286,18 @@ export class Router {
     }
     const mayForward = from === 'client' && (full !== undefined || !owners.includes(self));
     const others = full === undefined || put.strict ? 'owners' : 'anyone';
-    const coordinators = mayForward ? this.#coordinatorsOf(put, others) : [];
+    let coordinators = mayForward ? this.#coordinatorsOf(put, others) : [];
+    const applier = from === 'client' ? applierOfDelete(put, this.#parts) : undefined;
+    if (applier !== undefined) {
+      coordinators = [
+        applier,
+        ...(mayForward ? coordinators : [self]).filter((it) => it !== applier),
+      ];
+    }
     const replyOfSite = sites.afterPut(asked, deadline, reply);
     if (coordinators.length === 0) return this.#begin(put, replyOfSite);
     const handed = { ...put, w: asked.w, dw: asked.dw, timeoutMs: deadline.leftMs };
-    this.#forward(handed, coordinators, (answer) => {
+    this.#forward(handed, { coordinators, applier }, (answer) => {
       const isFull = answer.type === 'failed' && answer.code === 'INSUFFICIENT_STORAGE';
       // The disks of all owners within reach are full, and this one is not.
       const standsIn = isFull && full === undefined && !put.strict && deadline.mayBegin;
@@ -303,7 +321,11 @@ export class Router {
     });
   }
 
-  #forward(put: PutCommand, coordinators: readonly NodeId[], reply: HearPut): void {
+  #forward(
+    put: PutCommand,
+    { coordinators, applier }: Pick<ForwardInput, 'coordinators' | 'applier'>,
+    reply: HearPut,
+  ): void {
     const { config, ports } = this.#parts;
     const patienceMs = Math.max(config.patienceMs, put.timeoutMs / 4);
     ports.putReplies.start({
@@ -312,7 +334,8 @@ export class Router {
         request,
         put,
         coordinators,
-        ports: ports.forward,
+        applier,
+        ports: this.#forwardPorts,
         patienceMs,
       }),
       hear: this.#counted('write', put.key, reply),

@@ -87,7 +87,13 @@ routers('nor is it handed on again, though this node is no owner either', () => 
     },
     admission: { timed: () => undefined },
   } as unknown as RouterParts);
-  const put = { key: keyOfText('k'), value: 'tombstone', strict: false, timeoutMs: 1000 };
+  const put = {
+    key: keyOfText('k'),
+    value: 'tombstone',
+    contexts: [],
+    strict: false,
+    timeoutMs: 1000,
+  };
   router.put(put as PutCommand, DEADLINE, () => undefined);
   router.forwarded(put as PutCommand, DEADLINE, () => undefined);
   assert.ok(born.length === 2 && born[0] === forwardMachine && born[1] === putMachine);
@@ -111,7 +117,7 @@ routers('a strict put that names no disks wants as many as acks, and is no bad q
     },
     store: { refusalOf: () => undefined },
   } as unknown as RouterParts);
-  const put = { key: keyOfText('k'), value: 'tombstone', strict: true } as PutCommand;
+  const put = { key: keyOfText('k'), value: 'tombstone', contexts: [], strict: true } as PutCommand;
   const replies: PutReply[] = [];
   router.put(put, DEADLINE, (reply) => replies.push(reply));
   assert.deepEqual(
@@ -171,7 +177,13 @@ routers('a coordinator that crashes may have written a put, but never a get', ()
       },
       admission: { timed: () => undefined },
     } as unknown as RouterParts);
-    const put = { key: keyOfText('k'), value: 'tombstone', strict: false, timeoutMs: 1000 };
+    const put = {
+      key: keyOfText('k'),
+      value: 'tombstone',
+      contexts: [],
+      strict: false,
+      timeoutMs: 1000,
+    };
     router.put(put as PutCommand, DEADLINE, () => undefined);
     router.get({ key: keyOfText('k'), strict: false }, DEADLINE, () => undefined);
   }
@@ -209,7 +221,13 @@ routers('a put that reads first is refused if it cannot, or has lost its place m
       ...{ placeOf: () => PLACE, readersIn: () => [self, other] },
     },
   } as unknown as RouterParts);
-  const put = { key: keyOfText('k'), value: 'tombstone', strict: false, timeoutMs: 1000 };
+  const put = {
+    key: keyOfText('k'),
+    value: 'tombstone',
+    contexts: [],
+    strict: false,
+    timeoutMs: 1000,
+  };
   const replies: PutReply[] = [];
   const ask = (change: Partial<PutCommand> = {}) =>
     router.put({ ...put, onlyIf: 'absent', ...change } as PutCommand, DEADLINE, (reply) =>

@@ -1,0 +1,46 @@
+/** Changes a string by compare-and-set at the node that orders its key (RULES T11). */
+import { CoterieError } from '../../core/base/errors.ts';
+import type { Key } from '../../core/base/ids.ts';
+import { setting, succeeded } from '../calls/commands.ts';
+import { bytesOf } from '../calls/inputs.ts';
+import type { ValueInput } from '../calls/inputs.ts';
+import { checkSetOptions, checkTtlMs } from '../calls/option-checks.ts';
+import type { Modification, SetOptions } from '../calls/options.ts';
+import { onlyValueOf } from '../calls/values.ts';
+import type { Internals } from './internals.ts';
+import { sendCommands } from './operate.ts';
+
+const OLD_NODE = 'modify needs nodes of 0.4.0 or later, and an older one orders this key';
+
+export const modify = (
+  { executor, reader, updater }: Internals,
+  key: Key,
+  change: Modification<Uint8Array, ValueInput>,
+  options: SetOptions,
+): Promise<Uint8Array | undefined> => {
+  checkSetOptions(options);
+  const { ttlMs } = options;
+  if (ttlMs !== undefined) checkTtlMs(ttlMs);
+  return executor.whole(options, (timed) => {
+    const turn = { key, options: timed, kind: 'modify' } as const;
+    return updater.inTurn(turn, async () => {
+      const old = onlyValueOf(await reader.readFirst(key, timed), 'modify');
+      // It gets a copy, which it may edit in place.
+      const made = await updater.changed(turn, change(old && bytesOf(old)));
+      if (made === undefined) return old;
+      const value = bytesOf(made as ValueInput, 'text or bytes (for JSON, use db.as(json()))');
+      const condition = old === undefined ? ['nx'] : ['ifeq', old];
+      if (old !== undefined && ttlMs === undefined) condition.push('keepttl');
+      const operation = { key, commands: setting(value, ttlMs, condition), stopsAtError: true };
+      const [result] = (await sendCommands(executor, operation, timed, 'write')).results;
+      if (result === null) {
+        throw new CoterieError('CONDITION_NOT_MET', 'the key changed after each read of modify');
+      }
+      if ((result as { text: string }).text === 'ERR syntax error') {
+        throw new CoterieError('UNKNOWN_OP', OLD_NODE);
+      }
+      succeeded(result!);
+      return value;
+    });
+  });
+};

@@ -1,0 +1,86 @@
+/** Sets any number of keys, a bounded number at a time. */
+import { CoterieError } from '../../core/base/errors.ts';
+import { badArgument } from '../../wire/fields.ts';
+import type { KeyInput, ValueInput } from '../calls/inputs.ts';
+import { checkEntry, checkSetOptions } from '../calls/option-checks.ts';
+import type { SetOptions } from '../calls/options.ts';
+
+type Keyed<T> = { readonly key: KeyInput; readonly value: T };
+type Entry<T> = Keyed<T> | readonly [KeyInput, T];
+/** Objects or pairs, such as those of a `Map`. They are read only as fast as they are sent. */
+export type Entries<T> = Iterable<Entry<T>> | AsyncIterable<Entry<T>>;
+
+/** Has the code of the first failure. All keys that it does not list were set. */
+export type SetManyError = CoterieError & {
+  /** Nothing was written for these keys. */
+  readonly refused: readonly KeyInput[];
+  /** These keys may have been set. */
+  readonly unknown: readonly KeyInput[];
+};
+
+type Target = { set(key: KeyInput, value: ValueInput, options: SetOptions): Promise<void> };
+
+const SETS_MAX = 64;
+const BYTES_MAX = 2 * 1024 * 1024;
+/** After so many retryable failures in a row the rest is not sent, since each would wait in vain. */
+const FAILURES_MAX = 2 * SETS_MAX;
+
+export const setMany = async <T>(
+  target: Target,
+  entries: Entries<T>,
+  encode: (value: T) => ValueInput,
+  options: SetOptions,
+): Promise<void> => {
+  checkSetOptions(options);
+  const list = Object(entries) as object;
+  if (!(Symbol.iterator in list || Symbol.asyncIterator in list)) {
+    throw badArgument('the entries', 'a list of { key, value } or of pairs', entries);
+  }
+  const failed = { refused: [] as KeyInput[], unknown: [] as KeyInput[] };
+  const open = { sets: 0, bytes: 0 };
+  let [count, failuresInRow] = [0, 0];
+  let first: CoterieError | undefined;
+  let wake: (() => void) | undefined;
+  const nextEnd = (): Promise<void> => new Promise((resolve) => (wake = resolve));
+
+  const set = async (entry: Keyed<T>): Promise<void> => {
+    let bytes = 0;
+    open.sets += 1;
+    try {
+      checkEntry(entry, 'setMany');
+      const value = encode(entry.value);
+      open.bytes += bytes = Number(value?.length) || 0;
+      await target.set(entry.key, value, options);
+      failuresInRow = 0;
+    } catch (thrown) {
+      // Any other error comes from the codec.
+      const error =
+        thrown instanceof CoterieError ? thrown : new CoterieError('BAD_ARGUMENT', String(thrown));
+      first ??= error;
+      failed[error.outcome].push(entry.key);
+      if (error.retryable) failuresInRow += 1;
+    }
+    open.sets -= 1;
+    open.bytes -= bytes;
+    wake?.();
+  };
+
+  try {
+    for await (const given of entries) {
+      const entry = Array.isArray(given)
+        ? { key: given[0], value: given[1] }
+        : { ...(given as Keyed<T>) };
+      count += 1;
+      if (failuresInRow >= FAILURES_MAX) failed.refused.push(entry.key);
+      else void set(entry);
+      while (open.sets >= SETS_MAX || open.bytes >= BYTES_MAX) await nextEnd();
+    }
+  } finally {
+    while (open.sets > 0) await nextEnd();
+  }
+  if (first === undefined) return;
+  const [refused, unknown] = [failed.refused.length, failed.unknown.length];
+  const message = `of ${count} sets, ${refused} were refused and ${unknown} are unknown; the first: ${first.message}`;
+  const outcome = refused === count ? 'refused' : 'unknown';
+  throw Object.assign(new CoterieError(first.code, message, { outcome }), failed);
+};

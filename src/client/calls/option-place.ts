@@ -1,0 +1,37 @@
+/** Refuses a lifetime or a bound that stands in the place of options, where it would be ignored. */
+import { CoterieError } from '../../core/base/errors.ts';
+import { isBytes, isDate } from '../../core/base/realms.ts';
+import { kindOf } from '../../wire/fields.ts';
+
+export const LIFETIME = 'options, such as { ttlMs: 60000 }';
+export const BOUNDS = 'options, such as { from, to } or { limit }';
+export const PREFIX = 'options, such as { prefix }';
+
+const isBare = (value: unknown): boolean =>
+  typeof value === 'object'
+    ? isDate(value) || isBytes(value)
+    : typeof value === 'number' ||
+      typeof value === 'bigint' ||
+      (typeof value === 'string' && value !== '');
+
+/** The first argument from the place `at` on. The index that an array gives its callback is none. */
+const givenAt = (args: IArguments, at: number): unknown => {
+  const isCallback = args.length > at + 1 && Array.isArray(args[args.length - 1]);
+  return isCallback ? undefined : (args[at] ?? args[at + 1]);
+};
+
+const refusal = (form: string, found: unknown): CoterieError =>
+  new CoterieError('BAD_ARGUMENT', `expected ${form}, found ${kindOf(found)}`);
+
+/** Throws CoterieError BAD_ARGUMENT, which shows `form`, for a number, text, date or bytes at `at`. */
+export const checkPlace = (args: IArguments, at: number, form: string): void => {
+  const given = givenAt(args, at);
+  if (isBare(given)) throw refusal(form, given);
+};
+
+/** The same for a method of a handle, which takes no options at all. */
+export const checkNoLifetime = (args: IArguments, at: number): void => {
+  const given = givenAt(args, at) as { readonly ttlMs?: unknown } | undefined;
+  if (!isBare(given) && given?.ttlMs === undefined) return;
+  throw refusal('no further argument (a handle gets { ttlMs } when you make it)', given);
+};
