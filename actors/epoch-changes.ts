@@ -6,7 +6,7 @@
  *                                           ▲ └──round──┐                │
  *                                           └──review───┴───next turn────┘
  */
-import { assign, enqueueActions, setup } from 'xstate';
+import { assign, enqueueActions, raise, setup } from 'xstate';
 import type { ShardId } from '../src/core/strong/epochs.ts';
 import { shardChangeMachine } from './shard-change.ts';
 import type { Change, ShardChangePorts } from './shard-change.ts';
@@ -60,24 +60,31 @@ export const epochChangesMachine = setup({
     remindOfDisk: ({ context }) => {
       if (context.round % REMINDER_ROUNDS === 0) context.ports.remindOfDisk();
     },
-    startChanges: enqueueActions(({ context: { busy, ports }, event, enqueue }) => {
+    // Not `enqueue.assign`, which XState's development build warns of within another actor's action.
+    recordChanges: assign(({ context: { busy }, event }) =>
+      event.type === 'shards.reviewed'
+        ? { busy: [...busy, ...event.changes], overdue: event.overdue }
+        : {},
+    ),
+    startChanges: enqueueActions(({ context: { ports }, event, enqueue }) => {
       if (event.type !== 'shards.reviewed') return;
-      enqueue.assign({ busy: [...busy, ...event.changes], overdue: event.overdue });
       for (const change of event.changes) {
         enqueue.spawnChild('shardChange', { id: change.shard, input: { ...change, ports } });
       }
     }),
-    dropChange: enqueueActions(({ context: { busy, failed, resting }, event, enqueue }) => {
-      if (event.type !== 'change.ended') return;
+    dropChange: enqueueActions(({ event, enqueue }) => {
+      if (event.type === 'change.ended') enqueue.stopChild(event.shard);
+    }),
+    recordEnd: assign(({ context: { busy, failed, resting }, event }) => {
+      if (event.type !== 'change.ended') return {};
       const others = failed.filter((shard) => shard !== event.shard);
-      enqueue.stopChild(event.shard);
-      enqueue.assign({
+      return {
         busy: busy.filter(({ shard }) => shard !== event.shard),
         failed: event.hasFailed ? [...others, event.shard] : others,
         resting: event.hasFailed ? [...resting, event.shard] : resting,
-      });
-      enqueue.raise({ type: 'shards.changed' });
+      };
     }),
+    reviewAgain: raise({ type: 'shards.changed' }),
   },
 }).createMachine({
   id: 'epoch-changes',
@@ -93,8 +100,8 @@ export const epochChangesMachine = setup({
     active: {
       initial: 'watching',
       on: {
-        'shards.reviewed': { actions: 'startChanges' },
-        'change.ended': { actions: 'dropChange' },
+        'shards.reviewed': { actions: ['recordChanges', 'startChanges'] },
+        'change.ended': { actions: ['dropChange', 'recordEnd', 'reviewAgain'] },
       },
       after: {
         round: { target: 'active', reenter: true, actions: ['recordRound', 'remindOfDisk'] },

@@ -1,5 +1,4 @@
 /** `coterie`: a node inside any Node.js program. The steps of its start are in `src/server`. */
-import './adapters/bundle-warning.ts';
 import { lockDataDirectory } from './adapters/data-lock.ts';
 import { once } from './adapters/once.ts';
 import type { Client } from './client/api/client.ts';

@@ -34,7 +34,7 @@ const builtProject = () => {
   write('tsconfig.json', fs.readFileSync(join(ROOT, 'tsconfig.json')));
   write('package.json', '{ "type": "module" }');
   write('src/inspector/build/page.ts', writerOf('dist/src/inspector/page', 'page.js'));
-  write('src/build/browser-bundle.ts', writerOf('dist/client', 'coterie.js'));
+  write('src/build/bundles.ts', writerOf('dist/client', 'coterie.js'));
   write('src/a.ts', "export { b } from './b.ts';");
   write('src/b.ts', 'export const b: number = 1;');
   write('test/a.test.ts', "import '../src/a.ts';");

@@ -10,6 +10,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -101,7 +102,7 @@ packaging('what is packed is what a user runs or reads, and no more', async () =
   ];
   const paths = packed.files.map(({ path }) => path);
   const wanted =
-    /^(?:package\.json|LICENSE|README\.md|actors\/README\.md|dist\/client\/coterie\.js|dist\/(?:actors|src)\/.+\.(?:js|d\.ts|html|css|svg)|src\/ops\/[\w.-]+|src\/(?:wire\/PROTOCOL\.md|wire\/protocol\.cddl|core\/RULES\.md|inspector\/screens\/\w+\.png|node\/CONFIGURATION\.md|docs\/[\w/-]+\.md))$/;
+    /^(?:package\.json|LICENSE|README\.md|actors\/README\.md|dist\/client\/(?:coterie\.js|[\w-]+\.(?:cjs|d\.cts))|dist\/(?:actors|src)\/.+\.(?:js|d\.ts|html|css|svg)|src\/ops\/[\w.-]+|src\/(?:wire\/PROTOCOL\.md|wire\/protocol\.cddl|core\/RULES\.md|inspector\/screens\/\w+\.png|node\/CONFIGURATION\.md|docs\/[\w/-]+\.md))$/;
   assert.deepEqual(
     paths.filter((path) => !wanted.test(path)),
     [],
@@ -117,7 +118,7 @@ packaging('what is packed is what a user runs or reads, and no more', async () =
   for (const page of docs.filter((path) => path.endsWith('.md'))) {
     assert.ok(paths.includes(`src/docs/${page}`), `${page} is missing`);
   }
-  // It has over 4 MB unpacked: a doubling is something that was packed by mistake.
+  // Much more than today is something that was packed by mistake.
   assert.ok(packed.unpackedSize < 8_000_000, `${packed.unpackedSize} bytes`);
 });
 
@@ -219,6 +220,14 @@ packaging('what is written for pages gets the client for Node where it runs in N
     import.meta.resolve(`coterie/${entry}`),
   );
   assert.equal(forPages, forNode);
+});
+
+packaging('Node loads one copy of each entry, by import or require', async () => {
+  const require = createRequire(import.meta.url);
+  for (const entry of ['client', 'keyv', 'express-session']) {
+    assert.equal(require(`coterie/${entry}`), await import(`coterie/${entry}`));
+  }
+  assert.equal(require('coterie').CoterieError, require('coterie/client').CoterieError);
 });
 
 packaging('the file for pages loads without a page', async () => {

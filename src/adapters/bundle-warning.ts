@@ -9,6 +9,6 @@ import { standardOutput } from './log-output.ts';
 if (!String(import.meta.url).includes('/bundle-warning.')) {
   standardOutput('stderr').write(
     'coterie: this bundle includes coterie, which then cannot find its native code and other files. ' +
-      'Leave it out, as with esbuild --packages=external\n',
+      'Leave it out, as with esbuild --packages=external, or with serverExternalPackages in Next.js\n',
   );
 }

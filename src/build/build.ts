@@ -18,12 +18,13 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
 /** The steps that read the whole source. They run after `source`, and again after any change to it. */
 const COMMANDS: Readonly<Record<string, readonly string[]>> = {
   inspector: ['node dist/src/inspector/build/page.js'],
-  /** What only programs need: the types, which are checked here, and the client for pages. */
-  library: ['tsc --emitDeclarationOnly', 'node dist/src/build/browser-bundle.js'],
+  /** What only programs need: the types, which are checked here, and the bundles. */
+  library: ['tsc --emitDeclarationOnly', 'node dist/src/build/bundles.js'],
 };
 
 /** What `COMMANDS` and the light package write. */
-const BUNDLES_AND_TYPES = /^dist\/(?:client\/|coterie-client|src\/inspector\/page\/)|\.d\.ts$/;
+const BUNDLES_AND_TYPES =
+  /^dist\/(?:client\/|coterie-client|src\/(?:bundle|inspector\/page)\/)|\.d\.ts$/;
 
 /** A change to one of these files may change every output. */
 const SETTINGS = ['tsconfig.json', 'package.json', 'package-lock.json', 'src/build/build.ts'];

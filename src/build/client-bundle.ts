@@ -28,3 +28,13 @@ export const CLIENT_BUNDLE = {
   plugins: [compiledChart],
   logLevel: 'warning',
 } satisfies BuildOptions;
+
+export const NODE_CLIENT_BUNDLE = {
+  ...CLIENT_BUNDLE,
+  platform: 'node',
+  // As a dependency, cbor-x would bring an optional native addon. This entry does without it.
+  alias: { ...CLIENT_BUNDLE.alias, 'cbor-x': './node_modules/cbor-x/index.js' },
+} satisfies BuildOptions;
+
+/** The files of `src/client` that programs for Node import. */
+export const CLIENT_ENTRIES: readonly string[] = ['index', 'keyv', 'express-session'];

@@ -5,10 +5,10 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { build } from 'esbuild';
-import { CLIENT_BUNDLE } from './client-bundle.ts';
+import { CLIENT_ENTRIES, NODE_CLIENT_BUNDLE } from './client-bundle.ts';
+import { writeCommonJs } from './commonjs.ts';
 
 const OUT = 'dist/coterie-client';
-const ENTRIES = ['index', 'keyv', 'express-session'];
 
 const README = `# coterie-client
 
@@ -32,7 +32,17 @@ const copyTypes = (entries: readonly string[]): void => {
 };
 
 const typesOf = (entry: string): string => `./types/src/client/${entry}.d.ts`;
-const exportOf = (entry: string): object => ({ types: typesOf(entry), default: `./${entry}.js` });
+/** Node and Bun can require an ES module, and so load one copy. */
+const exportOf = (entry: string): object => ({
+  require: {
+    types: `./${entry}.d.cts`,
+    'module-sync': `./${entry}.js`,
+    bun: `./${entry}.js`,
+    default: `./${entry}.cjs`,
+  },
+  types: typesOf(entry),
+  default: `./${entry}.js`,
+});
 
 const manifest = (): object => {
   const full = JSON.parse(read('package.json'));
@@ -51,6 +61,13 @@ const manifest = (): object => {
       './browser-bundle': './browser.js',
       './package.json': './package.json',
     },
+    // TypeScript 5 reads these in place of `exports` under `module: commonjs`.
+    types: typesOf('index'),
+    typesVersions: {
+      '*': Object.fromEntries(
+        ['keyv', 'express-session', 'browser'].map((it) => [it, [typesOf(it)]]),
+      ),
+    },
     dependencies: { ws: full.dependencies.ws },
     peerDependencies: full.peerDependencies,
     peerDependenciesMeta: full.peerDependenciesMeta,
@@ -59,17 +76,15 @@ const manifest = (): object => {
 
 rmSync(OUT, { recursive: true, force: true });
 await build({
-  ...CLIENT_BUNDLE,
-  entryPoints: ENTRIES.map((entry) => `dist/src/client/${entry}.js`),
-  platform: 'node',
+  ...NODE_CLIENT_BUNDLE,
+  entryPoints: CLIENT_ENTRIES.map((entry) => `dist/src/client/${entry}.js`),
   external: ['ws'],
-  // As a dependency, cbor-x would bring an optional native addon. This entry does without it.
-  alias: { ...CLIENT_BUNDLE.alias, 'cbor-x': './node_modules/cbor-x/index.js' },
   // So that the adapters throw the client's own CoterieError.
   splitting: true,
   outdir: OUT,
 });
-copyTypes([...ENTRIES, 'browser']);
+await writeCommonJs(OUT, './types/src/client');
+copyTypes([...CLIENT_ENTRIES, 'browser']);
 cpSync('dist/client/coterie.js', join(OUT, 'browser.js'));
 const bundled = `This package includes cbor-x:\n\n${read('node_modules/cbor-x/LICENSE')}`;
 writeFileSync(join(OUT, 'LICENSE'), `${read('LICENSE')}\n${bundled}`);

@@ -2,6 +2,7 @@
  * A transport without a socket: requests go straight to a handler in this process. Bytes are copied
  * both ways, so that neither side sees the other change them later.
  */
+import { isBytes } from '../core/base/realms.ts';
 import { Listing } from '../core/datatypes/listing.ts';
 import type {
   ClientHandler,
@@ -79,7 +80,7 @@ const copying = (watch: OpenWatch): OpenWatch => ({
 
 /** Not `structuredClone`, which copies the whole block that a view lies in. */
 const copyOfData = (data: unknown): unknown => {
-  if (data instanceof Uint8Array) return copyOf(data);
+  if (isBytes(data)) return copyOf(data);
   if (data instanceof Listing) return { type: data.type, items: data.items.map(copyOfData) };
   if (Array.isArray(data)) return data.map(copyOfData);
   return typeof data === 'object' && data !== null ? copyOfFields(data) : data;

@@ -10,6 +10,7 @@
  * clocks wins.
  */
 import { CoterieError } from '../core/base/errors.ts';
+import { isDate } from '../core/base/realms.ts';
 import type { Client } from './api/client.ts';
 import { json } from './datatypes/codecs.ts';
 import { CLOCK_SKEW_MS_MAX, orderedWritesOf, READ_NEWEST, lastWriteMs } from './ordered-writes.ts';
@@ -93,7 +94,7 @@ const storeOn = ({
 
     #lifeMs({ cookie }: SessionData): number {
       const { maxAge, expires } = cookie;
-      const endMs = expires instanceof Date ? expires.getTime() : Date.parse(String(expires));
+      const endMs = isDate(expires) ? expires.getTime() : Date.parse(String(expires));
       const leftMs = typeof maxAge === 'number' ? maxAge : endMs - this.#client.nowMs();
       return Math.max(1, Math.ceil(Number.isNaN(leftMs) ? this.#ttlMs : leftMs));
     }

@@ -7,6 +7,7 @@
  */
 import { ByteWriter } from '../core/base/byte-writer.ts';
 import { plainView, textIn, utf8 } from '../core/base/bytes.ts';
+import { isBytes } from '../core/base/realms.ts';
 import { ARRAY, BYTES, MAP, TEXT, UINT, writeHead } from '../wire/cbor-writer.ts';
 import { readCbor } from '../wire/gate.ts';
 
@@ -37,7 +38,7 @@ const write = (writer: ByteWriter, value: unknown): void => {
   else if (typeof value === 'number') writeNumber(writer, value);
   else if (typeof value === 'bigint') writeBigint(writer, value);
   else if (typeof value === 'string') writeBytes(writer, TEXT, utf8.encode(value));
-  else if (value instanceof Uint8Array) writeBytes(writer, BYTES, value);
+  else if (isBytes(value)) writeBytes(writer, BYTES, value);
   else if (value instanceof ArrayBuffer) writeBytes(writer, BYTES, new Uint8Array(value));
   else if (value instanceof Date) writeDate(writer, value);
   else if (value instanceof Set) {

@@ -10,6 +10,7 @@
 import { hexOf, keyOfText, nodeId, putId } from '../core/base/ids.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
 import { keyOfHex, keyOfTyped } from '../core/base/key-text.ts';
+import { isBytes } from '../core/base/realms.ts';
 import { ENTRY_STEPS } from '../core/base/slices.ts';
 import { DEFAULT_SITE } from '../core/ring/sites.ts';
 import type { Node } from '../node/node.ts';
@@ -362,7 +363,7 @@ const shownReply = (reply: object, cause: string, values: 'shown' | 'hidden'): o
     cause,
     type,
     ...(code === undefined ? {} : { code, message }),
-    ...(context instanceof Uint8Array ? { context: base64Of(context) } : {}),
+    ...(isBytes(context) ? { context: base64Of(context) } : {}),
     ...(acks === undefined ? {} : { acks, durable }),
     ...(state === undefined ? {} : { state, siblings: bytes?.length }),
     ...(bytes === undefined || values === 'hidden'

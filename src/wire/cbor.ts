@@ -7,7 +7,8 @@
  * the entire process, the user's own use of cbor-x included.
  */
 import { Decoder, Encoder } from 'cbor-x';
-import { plainView } from '../core/base/bytes.ts';
+import { plainView, utf8 } from '../core/base/bytes.ts';
+import { inThisRealm } from '../core/base/realms.ts';
 
 const OPTIONS = {
   // The defaults write tags that only cbor-x reads.
@@ -20,6 +21,9 @@ const OPTIONS = {
   copyBuffers: true,
 };
 
+/** Under jsdom, even the bytes that Node.js makes for us are of another realm. */
+const HAS_ONE_REALM = utf8.encode('') instanceof Uint8Array;
+
 const encoder = new Encoder({ ...OPTIONS });
 const decoder = new Decoder({ ...OPTIONS });
 
@@ -27,7 +31,8 @@ const decoder = new Decoder({ ...OPTIONS });
  * The CBOR of plain data: numbers, bigints, text, bytes, booleans, null, arrays, objects. A number
  * beyond 2^32 becomes a float unless it is given as a bigint. The caller may keep the result.
  */
-export const encodeCbor = (value: unknown): Uint8Array => encoder.encode(value);
+export const encodeCbor = (value: unknown): Uint8Array =>
+  encoder.encode(HAS_ONE_REALM ? value : inThisRealm(value));
 
 /** Throws on what is not CBOR. Bytes in the result are copies; 64-bit integers are bigints. */
 export const decodeCbor = (bytes: Uint8Array): unknown =>

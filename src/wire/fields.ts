@@ -13,7 +13,7 @@ import {
   keyOfBytes,
 } from '../core/base/ids.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
-import { isDate } from '../core/base/realms.ts';
+import { isBytes, isDate } from '../core/base/realms.ts';
 import { groupOf, isRowKey, rowKey, sortOf } from '../core/base/row-keys.ts';
 import type { KeyState } from '../core/record/record.ts';
 import { TIMEOUT_MS_MAX } from './client-messages.ts';
@@ -28,7 +28,7 @@ export const uintOf = (item: unknown): number | undefined => {
 
 /** A map as an object of unknown fields; otherwise undefined. */
 export const mapOf = (item: unknown): Readonly<Record<string, unknown>> | undefined =>
-  typeof item === 'object' && item !== null && !Array.isArray(item) && !(item instanceof Uint8Array)
+  typeof item === 'object' && item !== null && !Array.isArray(item) && !isBytes(item)
     ? (item as Readonly<Record<string, unknown>>)
     : undefined;
 
@@ -36,7 +36,7 @@ export const mapOf = (item: unknown): Readonly<Record<string, unknown>> | undefi
 export const kindOf = (item: unknown): string => {
   if (item === undefined) return 'nothing';
   if (item === null) return 'null';
-  if (item instanceof Uint8Array) return `${item.length} bytes`;
+  if (isBytes(item)) return `${item.length} bytes`;
   if (Array.isArray(item)) return 'an array';
   if (typeof item === 'number' || typeof item === 'bigint') return String(item);
   if (typeof item === 'object') return isDate(item) ? 'a date' : 'a map';
@@ -82,7 +82,7 @@ export const itemOfKey = (key: Key): KeyItem => {
 
 /** Reads a `KeyItem`; also throws KEY_EMPTY or KEY_TOO_LONG. */
 export const keyOfItem = (item: unknown, what = 'the key'): Key => {
-  if (item instanceof Uint8Array) return checkedKey(item);
+  if (isBytes(item)) return checkedKey(item);
   if (!Array.isArray(item) || item.length !== 2) {
     throw badArgument(what, 'a byte string, [group, sort] or [database, name]', item);
   }
@@ -125,13 +125,13 @@ export const stateAt = (fields: Fields, index: number): KeyState => {
 
 export const bytesAt = (fields: Fields, index: number, what: string): Uint8Array => {
   const bytes = fields[index];
-  if (!(bytes instanceof Uint8Array)) throw badArgument(what, 'a byte string', bytes);
+  if (!isBytes(bytes)) throw badArgument(what, 'a byte string', bytes);
   return bytes;
 };
 
 export const bytesListAt = (fields: Fields, index: number, what: string): readonly Uint8Array[] => {
   const list = fields[index];
-  if (Array.isArray(list) && list.every((item) => item instanceof Uint8Array)) return list;
+  if (Array.isArray(list) && list.every((item) => isBytes(item))) return list;
   throw badArgument(what, 'an array of byte strings', list);
 };
 

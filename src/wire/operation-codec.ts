@@ -1,6 +1,7 @@
 /** The commands of OPERATE, the results of OPERATED, and the content of typed keys (protocol.md). */
 import { CoterieError } from '../core/base/errors.ts';
 import { byteString } from '../core/base/ids.ts';
+import { isBytes } from '../core/base/realms.ts';
 import type { Command } from '../core/datatypes/operation.ts';
 import type { Result } from '../core/datatypes/results.ts';
 import { ARGUMENTS_MAX, COMMANDS_MAX } from './client-messages.ts';
@@ -43,13 +44,13 @@ const isDeeperThan = (levels: number, result: Result): boolean => {
 
 const itemOf = (result: Result): unknown => {
   if (typeof result === 'bigint') return ['integer', String(result)];
-  if (result === null || result instanceof Uint8Array) return result;
+  if (result === null || isBytes(result)) return result;
   return 'text' in result ? [result.type, result.text] : [result.type, ...result.items.map(itemOf)];
 };
 
 /** Throws CoterieError on a wrong shape. */
 export const resultOf = (item: unknown): Result => {
-  if (item === null || item instanceof Uint8Array) return item;
+  if (item === null || isBytes(item)) return item;
   const [type, ...rest] = Array.isArray(item) ? item : [];
   if (type === 'array' || type === 'set' || type === 'map') {
     return { type, items: rest.map(resultOf) };

@@ -1,4 +1,5 @@
 /** Encodes the results of OPERATED in CBOR (protocol.md), in slices before their frame is made. */
+import { isBytes } from '../core/base/realms.ts';
 import { BYTES_PER_STEP, ENTRY_STEPS, eachOf } from '../core/base/slices.ts';
 import type { Slices } from '../core/base/slices.ts';
 import { Listing, countOfItems, eachItemOf, isList, isLong } from '../core/datatypes/listing.ts';
@@ -35,7 +36,7 @@ function* bytesOfFlatList(list: ListResult): Slices<Uint8Array | undefined> {
   writer.array(1 + countOfItems(list));
   writer.ascii(list.type);
   yield* eachOf(eachItemOf(list), (item) => {
-    if (item instanceof Uint8Array) writer.bytes(item);
+    if (isBytes(item)) writer.bytes(item);
     else if (isList(item)) isFlat = false;
     else writer.item(encodeCbor(itemOfResult(item)));
   });

@@ -1,6 +1,7 @@
 /** Encodes results between nodes. A long list is encoded in slices, and decoded as it is used. */
 import { ByteReader } from '../core/base/byte-reader.ts';
 import { ByteWriter } from '../core/base/byte-writer.ts';
+import { isBytes } from '../core/base/realms.ts';
 import { eachOf } from '../core/base/slices.ts';
 import type { Slices } from '../core/base/slices.ts';
 import { Listing, countOfItems, eachItemOf, isList, isLong } from '../core/datatypes/listing.ts';
@@ -38,7 +39,7 @@ const write = (writer: ByteWriter, result: Result, depth: number): void => {
     kind.write(writer, 'integer');
     return uint64.write(writer, BigInt.asUintN(64, result));
   }
-  if (result instanceof Uint8Array) {
+  if (isBytes(result)) {
     kind.write(writer, 'bytes');
     return bytes.write(writer, result);
   }

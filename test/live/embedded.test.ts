@@ -22,7 +22,7 @@ const dir = mkdtempSync(join(tmpdir(), 'coterie-embedded-'));
 embedded.after(() => rmSync(dir, { recursive: true, force: true }));
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-const COTERIE = new URL('../../src/index.js', import.meta.url).href;
+const COTERIE = import.meta.resolve('coterie');
 
 embedded('has a port of its own in each worker of the cluster module', async () => {
   const exec = join(dir, 'worker.mjs');

@@ -181,7 +181,9 @@ const FULL_BUILD: readonly string[] = [
   'live/doc-programs',
   'live/embedded',
   'live/inspector',
+  'live/recipes',
   'live/security',
+  'live/temporary',
   'packaging',
   'release/release',
 ];

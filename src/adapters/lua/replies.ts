@@ -1,4 +1,5 @@
 /** Redis's conversions between the results of commands and the values of Lua, as for RESP2. */
+import { isBytes } from '../../core/base/realms.ts';
 import type { Charge } from '../../core/datatypes/commands/scripts.ts';
 import { textOfFloat } from '../../core/datatypes/floats.ts';
 import { INTEGER_MIN } from '../../core/datatypes/integers.ts';
@@ -28,7 +29,7 @@ export const luaValueOf = (result: Result, charge: Charge): LuaValue => {
   charge(STEPS_OF_A_VALUE);
   if (result === null) return false;
   if (typeof result === 'bigint') return Number(result);
-  if (result instanceof Uint8Array) return stringOf(result);
+  if (isBytes(result)) return stringOf(result);
   if ('items' in result) return result.items.map((item) => luaValueOf(item, charge));
   return new Map([[result.type === 'error' ? 'err' : 'ok', stringOf(Buffer.from(result.text))]]);
 };

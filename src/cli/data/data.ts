@@ -9,7 +9,7 @@ import type { Applied, Client, ConnectOptions, Values } from '../../client/index
 import { NODE_PLATFORM } from '../../client/transport/node-platform.ts';
 import { unmaskedSockets } from '../../client/transport/node-socket.ts';
 import { KEY_BYTES_MAX, keyOfBytes, showKey } from '../../core/base/ids.ts';
-import { parseNodeAddress } from '../../core/input/addresses.ts';
+import { parseClientAddress } from '../../core/input/addresses.ts';
 import { parseChoice, parseList } from '../../core/input/words.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { durationIn } from '../shared/flag-values.ts';
@@ -169,7 +169,7 @@ export const urlsOf = (flags: ConnectionFlags): readonly string[] => {
   refuseRedisAddress(text);
   const typed = parseList(text) ?? [];
   return (typed.length === 0 ? [text] : typed).map((each) => {
-    const url = parseNodeAddress(each);
+    const url = parseClientAddress(each);
     if (url === undefined) throw usage(`expected ws://host:port, found ${each}`);
     return url;
   });

@@ -1,6 +1,6 @@
 /** Builds a client from its platform's sockets, clock, randomness and digest. */
 import { CoterieError } from '../../core/base/errors.ts';
-import { parseNodeAddress } from '../../core/input/addresses.ts';
+import { parseClientAddress } from '../../core/input/addresses.ts';
 import { parseList } from '../../core/input/words.ts';
 import type { Digest } from '../../ports/digest.ts';
 import { checkConnectOptions } from '../calls/option-checks.ts';
@@ -53,7 +53,7 @@ export const connectOn = (
   const coordinator = coordination ?? (known === 'given' ? 'server' : usual);
   // A variable that is not set becomes "undefined", which is refused as an address.
   const typed = parseList([seeds].flat().map(String))!;
-  const addresses = typed.map((each) => parseNodeAddress(each) ?? each);
+  const addresses = typed.map((each) => parseClientAddress(each) ?? each);
   const parts = { clock, random, heed, events: new Events() };
   const token = typeof source === 'function' ? new Tokens(sourceOf(source), clock) : source;
   const tokens = token instanceof Tokens ? token : undefined;

@@ -2,6 +2,7 @@
 import { kept, utf8 } from '../../core/base/bytes.ts';
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { isBytes } from '../../core/base/realms.ts';
 import { badArgument, checkedDatabase, checkedKey, keyOfItem } from '../../wire/fields.ts';
 import { unbundled } from '../transport/context-bundle.ts';
 import { fromBase64Url, toBase64Url, urlSafe } from './base64url.ts';
@@ -46,7 +47,7 @@ export const bytesOfPart = (
   what: string,
   expected = 'text or bytes',
 ): Uint8Array => {
-  if (part instanceof Uint8Array) return part;
+  if (isBytes(part)) return part;
   if (typeof part !== 'string') throw badArgument(what, expected, part);
   // Not `part` itself: if it was cut out of a long text, it would keep all of that alive.
   if (ASCII.test(part)) return bytesOfString(part);
@@ -57,13 +58,13 @@ export const bytesOfPart = (
 /** Copies the value: a retry must send the same bytes, even if the caller changes its buffer. */
 export const bytesOf = (value: ValueInput, expected = 'text or bytes'): Uint8Array => {
   if (typeof value === 'string') return utf8.encode(value);
-  if (value instanceof Uint8Array) return new Uint8Array(value);
+  if (isBytes(value)) return new Uint8Array(value);
   throw badArgument('a value', expected, value);
 };
 
 /** The same for a value that is only sent, which needs no memory of its own. */
 export const bytesToSend = (value: ValueInput, expected?: string): Uint8Array =>
-  value instanceof Uint8Array ? kept(value) : bytesOf(value, expected);
+  isBytes(value) ? kept(value) : bytesOf(value, expected);
 
 export const contextsOf = (
   context: ContextInput | readonly ContextInput[] | undefined,
@@ -73,7 +74,7 @@ export const contextsOf = (
 };
 
 const contextsIn = (context: unknown): readonly Uint8Array[] => {
-  if (context instanceof Uint8Array) return unbundled(kept(context));
+  if (isBytes(context)) return unbundled(kept(context));
   const contexts = unbundled(
     typeof context === 'string'
       ? bytesOfString(fromBase64Url(urlSafe(context)))

@@ -3,6 +3,7 @@
  * for ever, and `lastWriteWins: 'false'` counts as true.
  */
 import { CoterieError } from '../../core/base/errors.ts';
+import { isBytes } from '../../core/base/realms.ts';
 import { badArgument } from '../../wire/fields.ts';
 import type { Codec } from '../datatypes/codecs.ts';
 import { SORT_KEY } from './inputs.ts';
@@ -25,7 +26,7 @@ const FLAG: Expected = ['true or false', (value) => typeof value === 'boolean'];
 const TEXT: Expected = ['text', (value) => typeof value === 'string'];
 const TEXT_OR_BYTES: Expected = [
   'text or bytes',
-  (value) => typeof value === 'string' || value instanceof Uint8Array,
+  (value) => typeof value === 'string' || isBytes(value),
 ];
 const BOUND: Expected = [SORT_KEY, TEXT_OR_BYTES[1]];
 const isCount = (value: unknown): boolean => Number.isInteger(value) && (value as number) >= 1;

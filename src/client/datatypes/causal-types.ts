@@ -78,7 +78,7 @@ export class MapFace<V> implements Iterable<readonly [string, V]> {
     const dots = this.#entries.get(name);
     if (dots === undefined) return undefined;
     const value = newestOf(dots)[3];
-    if (value instanceof Object && !this.#read.has(name)) {
+    if (Object(value) === value && !this.#read.has(name)) {
       this.#read.set(name, JSON.stringify(value));
     }
     return value;

@@ -6,6 +6,7 @@
  */
 import { strictUtf8, utf8 } from '../../core/base/bytes.ts';
 import { CoterieError } from '../../core/base/errors.ts';
+import { inThisRealm } from '../../core/base/realms.ts';
 import { decodeCbor, encodeCbor } from '../../wire/cbor.ts';
 
 /** Both throw on what they cannot convert; `decode` throws CoterieError BAD_ARGUMENT. */
@@ -44,7 +45,7 @@ export const json = <T = unknown>(): Codec<T> => ({
 export const cbor = <T = unknown>(): Codec<T> => ({
   encode: (value) => {
     // A copy: the encoder's result shares its memory with requests.
-    const made = new Uint8Array(encodeCbor(value));
+    const made = new Uint8Array(encodeCbor(inThisRealm(value)));
     try {
       decodeCbor(made);
     } catch (error) {

@@ -40,17 +40,16 @@ export type Mergeable<State, Face, Made> = {
 export type AnyMergeable = Mergeable<unknown, never, never>;
 
 /** By identity, since a mergeable that a program derives from one of these may merge otherwise. */
-const DEGRADABLE = new WeakSet<object>();
+/** A program may hold two copies of this module, as when a bundle's merger meets a node's client. */
+const DEGRADABLE = Symbol.for('coterie.degradable');
 
 /** Marks a kind for which a change to an old or empty state takes nothing from newer states. */
-export const degradable = <Kind extends object>(kind: Kind): Kind => {
-  DEGRADABLE.add(kind);
-  return kind;
-};
+export const degradable = <Kind extends object>(kind: Kind): Kind =>
+  Object.defineProperty(kind, DEGRADABLE, { value: true });
 
 /** Whether an update with `merge` may build on a degraded read. */
 export const isDegradable = (merge: object | undefined): boolean =>
-  merge !== undefined && DEGRADABLE.has(merge);
+  merge !== undefined && Object.hasOwn(Object(merge), DEGRADABLE);
 
 /** All siblings in one state, or `empty`. Throws CoterieError BAD_ARGUMENT on foreign bytes. */
 export const mergedState = <State>(

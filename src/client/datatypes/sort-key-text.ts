@@ -5,6 +5,7 @@
 import { strictUtf8, utf8 } from '../../core/base/bytes.ts';
 import { showBytes } from '../../core/base/ids.ts';
 import { unescapeKey } from '../../core/base/key-text.ts';
+import { isDate } from '../../core/base/realms.ts';
 import { sortKey, sortKeyParts } from './sort-keys.ts';
 import type { SortKeyPart } from './sort-keys.ts';
 
@@ -26,7 +27,7 @@ export const showSortKey = (sort: Uint8Array): string | undefined => {
 };
 
 const showPart = (part: SortKeyPart): string => {
-  if (typeof part !== 'string') return part instanceof Date ? part.toISOString() : String(part);
+  if (typeof part !== 'string') return isDate(part) ? part.toISOString() : String(part);
   const text = showBytes(utf8.encode(part));
   const needsQuotes = [NUMBER, LIKE_A_DATE, /^$|^\s|\s$|[,·]/].some((form) => form.test(text));
   return needsQuotes ? `"${text}"` : text;

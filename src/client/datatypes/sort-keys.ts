@@ -8,6 +8,7 @@
  */
 import { strictUtf8, utf8 } from '../../core/base/bytes.ts';
 import { CoterieError } from '../../core/base/errors.ts';
+import { isDate } from '../../core/base/realms.ts';
 import { badArgument } from '../../wire/fields.ts';
 
 export type SortKeyPart = number | Date | string;
@@ -25,14 +26,14 @@ const bytesOf = (part: SortKeyPart): readonly number[] => {
     const escaped = [...utf8.encode(part)].flatMap((byte) => (byte === 0 ? [0, 0xff] : [byte]));
     return [TEXT, ...escaped, 0, 0];
   }
-  const number = part instanceof Date ? part.getTime() : part;
+  const number = isDate(part) ? part.getTime() : part;
   if (typeof number !== 'number' || Number.isNaN(number)) {
     throw badArgument('a part of a sort key', 'a number, a valid date or well-formed text', number);
   }
   const bytes = new Uint8Array(NUMBER_BYTES);
   // Adding 0 turns -0 into 0.
   new DataView(bytes.buffer).setFloat64(0, number + 0);
-  return [part instanceof Date ? DATE : NUMBER, ...flipped(bytes, number < 0)];
+  return [isDate(part) ? DATE : NUMBER, ...flipped(bytes, number < 0)];
 };
 
 /** All bits of a negative number, and only the sign of any other. */

@@ -4,13 +4,15 @@ import { setMaxListeners } from 'node:events';
 import type { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from 'node:timers';
-import { WebSocket } from 'ws';
+import * as library from 'ws';
 import type { ClientOptions } from 'ws';
 import { bytesOfString } from '../../core/base/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import { REPLY_BYTES_MAX, SUBPROTOCOL } from '../../wire/client-messages.ts';
 import type { Sockets } from './node-connection.ts';
+
+const { WebSocket } = library;
 
 const HANDSHAKE_TIMEOUT_MS = 2000;
 /** A node that leaves a ping unanswered for one interval is given up as gone or frozen. */
@@ -109,13 +111,25 @@ const socketsWith = (options: ClientOptions): Sockets => ({
   },
 });
 
-export const nodeSockets: Sockets = socketsWith({});
-
 /**
  * For the `coterie` command, which may send the whole data. As on the links between nodes, a mask
  * of zeros spares both ends a pass over every byte.
  */
 export const unmaskedSockets: Sockets = socketsWith({ generateMask: (mask) => void mask.fill(0) });
+
+type Framing = { readonly Sender: { frame(data: Buffer, options: object): unknown } };
+
+/** A bundler may give `ws` an empty module for its optional addon, on which it then relies. */
+const canMask = (): boolean => {
+  try {
+    (library as unknown as Framing).Sender.frame(Buffer.alloc(1024), { mask: true, opcode: 2 });
+    return true;
+  } catch {
+    return false;
+  }
+};
+
+export const nodeSockets: Sockets = canMask() ? socketsWith({}) : unmaskedSockets;
 
 export const nodeClock: Clock = {
   wallMs: () => Date.now(),

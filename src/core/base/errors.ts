@@ -60,6 +60,8 @@ export type ErrorDetails = {
   readonly [name: string]: string | number | boolean | readonly string[];
 };
 
+const BRAND = Symbol.for('coterie.error');
+
 export class CoterieError extends Error {
   override readonly name = 'CoterieError';
   readonly code: ErrorCode;
@@ -71,6 +73,12 @@ export class CoterieError extends Error {
     this.details = details;
   }
 
+  /** Also knows the errors of another copy of this class, as from a bundle or a test runner. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    if (this !== CoterieError) return super[Symbol.hasInstance](value);
+    return typeof value === 'object' && value !== null && BRAND in value;
+  }
+
   get retryable(): boolean {
     return marksOf(this.code, this.details).retryable;
   }
@@ -80,6 +88,8 @@ export class CoterieError extends Error {
     return marksOf(this.code, this.details).outcome;
   }
 }
+
+Object.defineProperty(CoterieError.prototype, BRAND, { value: true });
 
 /**
  * Both marks without making an error, whose stack costs several times as much as a whole refusal.

@@ -1,4 +1,5 @@
 /** What a command answers. The kinds, and the words of the errors, are those of Redis. */
+import { isBytes } from '../base/realms.ts';
 import { Listing } from './listing.ts';
 
 /** An integer, bytes, nothing, or one of the others. The items of a `map` are name, value, name, … */
@@ -19,7 +20,7 @@ export const isError = (result: Result): result is ErrorResult =>
 /** About its size in a message. */
 export const bytesIn = (result: Result): number => {
   if (result === null || typeof result === 'bigint') return ITEM_BYTES;
-  if (result instanceof Uint8Array) return ITEM_BYTES + result.length;
+  if (isBytes(result)) return ITEM_BYTES + result.length;
   if ('text' in result) return ITEM_BYTES + result.text.length;
   if (result instanceof Listing) return ITEM_BYTES * (1 + result.count) + result.bytes;
   return result.items.reduce<number>((sum, item) => sum + bytesIn(item), ITEM_BYTES);

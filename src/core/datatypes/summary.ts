@@ -1,4 +1,5 @@
 /** What operators are told of a typed key where its content must not be shown. */
+import { isBytes } from '../base/realms.ts';
 import type { Sibling } from '../record/record.ts';
 import { ENTRY_NOUNS, countIn, isCollection, nounOf } from './collections.ts';
 import { contentTypeOf, sizeOf } from './content.ts';
@@ -17,7 +18,7 @@ export const summaryOfContent = (content: Content): string =>
 
 /** What a typed sibling holds by itself, expired or not; undefined for a plain one. */
 export const summaryOfSibling = ({ isTyped, value }: Sibling): string | undefined => {
-  if (isTyped !== true || !(value instanceof Uint8Array)) return undefined;
+  if (isTyped !== true || !isBytes(value)) return undefined;
   const state = decodeState(value);
   const type = contentTypeOf(state, 0);
   return summaryOf(type, isCollection(type) ? sizeOf(state, type).count : 0);

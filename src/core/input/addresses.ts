@@ -41,6 +41,13 @@ export const parseNodeAddress = (
   return found === undefined ? undefined : `${usualScheme}://${placeText(found)}`;
 };
 
+/** The same for a client, which may reach a node through a proxy, under a path. */
+export const parseClientAddress = (raw: unknown): string | undefined => {
+  const [, node = raw, path = ''] =
+    /^(wss?:\/\/[^/]+)((?:\/[^/?#\s]+)+)\/?$/i.exec(textOf(raw)) ?? [];
+  return parseNodeAddress(node)?.concat(path);
+};
+
 const SCHEME = /^[a-z][a-z\d+.-]*:\/\//;
 
 const urlOf = (text: string): URL | undefined => {

@@ -13,6 +13,7 @@
 import { ByteReader } from '../base/byte-reader.ts';
 import { ByteWriter } from '../base/byte-writer.ts';
 import type { ActorId, PutId } from '../base/ids.ts';
+import { isBytes } from '../base/realms.ts';
 import { hasTyped, withoutExpired } from './record.ts';
 import type { RecordOfKey, Sibling } from './record.ts';
 import { readSeen, skipSeen, writeSeen } from './seen-puts.ts';
@@ -67,7 +68,7 @@ export const encodeForm = (record: RecordOfKey, values: 'with-values' | 'header'
   const withheld = values === 'header';
   for (const sibling of record.siblings) writeKind(writer, sibling, withheld);
   if (!withheld) {
-    for (const { value } of record.siblings) if (value instanceof Uint8Array) writer.raw(value);
+    for (const { value } of record.siblings) if (isBytes(value)) writer.raw(value);
   }
   return { bytes: writer.take(), headerEnd };
 };
@@ -329,7 +330,7 @@ const kindOf = ({ value, isTyped }: Sibling, withheld: boolean): number => {
 
 const writeKind = (writer: ByteWriter, sibling: Sibling, withheld: boolean): void => {
   writer.byte(kindOf(sibling, withheld));
-  if (!withheld && sibling.value instanceof Uint8Array) writer.varint(sibling.value.length);
+  if (!withheld && isBytes(sibling.value)) writer.varint(sibling.value.length);
 };
 
 /** Returns the length of a value that has bytes; sets any other value. */

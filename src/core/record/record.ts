@@ -8,6 +8,7 @@
  *   merge       {a:2,b:1} [cart2, cart3]    two siblings, neither in the other's past
  */
 import type { ActorId, PutId } from '../base/ids.ts';
+import { isBytes } from '../base/realms.ts';
 import {
   NO_PUTS,
   hasSeen,
@@ -229,7 +230,7 @@ export const expired = ({ value, expiresAt }: Sibling, nowMs: number): boolean =
  */
 export const withoutExpired = (record: RecordOfKey, nowMs: number): RecordOfKey => {
   const due = (sibling: Sibling): boolean =>
-    sibling.value instanceof Uint8Array && sibling.isTyped !== true && expired(sibling, nowMs);
+    isBytes(sibling.value) && sibling.isTyped !== true && expired(sibling, nowMs);
   if (!record.siblings.some(due)) return record;
   const siblings = record.siblings.map((sibling): Sibling =>
     due(sibling) ? { ...sibling, value: 'expired' } : sibling,
@@ -264,7 +265,7 @@ export const shownValues = (
 ): readonly Uint8Array[] => {
   const values: Uint8Array[] = [];
   for (const { value } of shownSiblings(record, mode)) {
-    if (value instanceof Uint8Array) values.push(value);
+    if (isBytes(value)) values.push(value);
   }
   return values;
 };

@@ -1,5 +1,6 @@
 /** The value on which the acceptors of a strong key agree, and the record that publishes it (RULES S9). */
 import type { ActorId, PutId } from '../base/ids.ts';
+import { isBytes } from '../base/realms.ts';
 import type { CausalContext, RecordOfKey, Sibling } from '../record/record.ts';
 import { NO_PUTS, withOverwritten } from '../record/seen-puts.ts';
 import { entryOf, withDot } from '../record/vector.ts';
@@ -63,7 +64,7 @@ export const versionIn = ({ vector }: Pick<RecordOfKey, 'vector'>): number =>
   entryOf(vector, STRONG_ACTOR)?.n ?? 0;
 
 export const valueOfSibling = ({ value, isTyped, expiresAt }: Sibling): StrongValue | undefined =>
-  value instanceof Uint8Array ? { bytes: value, isTyped: isTyped === true, expiresAt } : undefined;
+  isBytes(value) ? { bytes: value, isTyped: isTyped === true, expiresAt } : undefined;
 
 /** The state that `record` publishes, if any. */
 export const publishedIn = ({ siblings }: RecordOfKey): StrongState | undefined => {

@@ -2,6 +2,7 @@
 import { FNV_START, fnv1a } from '../../core/base/fnv.ts';
 import { hexOf, partitionId, showKey } from '../../core/base/ids.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
+import { isBytes } from '../../core/base/realms.ts';
 import { summaryOfSibling } from '../../core/datatypes/summary.ts';
 import type { Sibling } from '../../core/record/record.ts';
 import { segmentBytesIn } from '../../core/record/segment-list.ts';
@@ -97,14 +98,14 @@ const picturedSibling = (
 ): KeyPicture['siblings'][number] => {
   const { dot, value, writtenAt } = sibling;
   const typed = summaryOfSibling(sibling);
-  const bytes = value instanceof Uint8Array ? value.length : 0;
+  const bytes = isBytes(value) ? value.length : 0;
   const text =
-    value instanceof Uint8Array && values === 'shown' && typed === undefined
+    isBytes(value) && values === 'shown' && typed === undefined
       ? `${new TextDecoder().decode(value.subarray(0, TEXT_MAX))}${bytes > TEXT_MAX ? '…' : ''}`
       : undefined;
   return {
     dot: `${dot.actor}:${dot.n}`,
-    kind: value instanceof Uint8Array ? 'value' : value,
+    kind: isBytes(value) ? 'value' : value,
     bytes: bytes + segmentBytesIn({ siblings: [sibling] }),
     writtenAt,
     ...(text === undefined ? {} : { text }),

@@ -3,6 +3,7 @@
  * failed or met siblings, the story is kept without value bytes, to be replayed through the machine
  * when somebody asks (replay.ts).
  */
+import { isBytes } from '../../core/base/realms.ts';
 import type { StorySummary } from './records.ts';
 
 export type KeptEvent = { readonly atMs: number; readonly event: { readonly type: string } };
@@ -21,7 +22,7 @@ const NO_BYTES = new Uint8Array(0);
 export const withoutValues = <T>(given: T): T => strip(given, 0) as T;
 
 const strip = (given: unknown, depth: number): unknown => {
-  if (given instanceof Uint8Array) return NO_BYTES;
+  if (isBytes(given)) return NO_BYTES;
   if (typeof given !== 'object' || given === null || depth > 8) return given;
   if (Array.isArray(given)) return given.map((each) => strip(each, depth + 1));
   if (given instanceof Map || given instanceof Set) return given;

@@ -1,6 +1,7 @@
 /** The bytes of a value as text, JSON, CBOR and hex, and back. */
 import { decodeCbor } from '../../client/small-cbor.ts';
 import { bytesOfString, hexOf, showBytes } from '../../core/base/ids.ts';
+import { isBytes, isDate } from '../../core/base/realms.ts';
 
 export const FORMATS = ['text', 'JSON', 'hex'] as const;
 export type Format = (typeof FORMATS)[number];
@@ -32,8 +33,8 @@ export const cborTextOf = (bytes: Uint8Array): string | undefined => {
 const itemText = (item: unknown): string => {
   if (typeof item === 'string') return JSON.stringify(item);
   if (typeof item !== 'object' || item === null) return String(item);
-  if (item instanceof Uint8Array) return `h'${hexOf(item)}'`;
-  if (item instanceof Date) return `Date("${item.toISOString()}")`;
+  if (isBytes(item)) return `h'${hexOf(item)}'`;
+  if (isDate(item)) return `Date("${item.toISOString()}")`;
   if (Array.isArray(item)) return `[${item.map(itemText).join(',')}]`;
   if (item instanceof Set) return `Set${itemText([...item])}`;
   const entries = item instanceof Map ? [...item] : Object.entries(item);

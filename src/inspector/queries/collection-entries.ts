@@ -3,6 +3,7 @@ import type { Client, KeyInput } from '../../client/api/client.ts';
 import { succeeded } from '../../client/calls/commands.ts';
 import type { CommandInput, Result } from '../../client/calls/commands.ts';
 import { byteString } from '../../core/base/ids.ts';
+import { isBytes } from '../../core/base/realms.ts';
 import { isCollection } from '../../core/datatypes/collections.ts';
 import type { CollectionType } from '../../core/datatypes/content.ts';
 import { badArgument } from '../../wire/fields.ts';
@@ -55,7 +56,7 @@ export const entryPageOf = (rest: readonly Entry[], { cursor, skip }: PageStart)
 });
 
 const bytesIn = (result: Result): readonly Uint8Array[] => {
-  if (result instanceof Uint8Array) return [result];
+  if (isBytes(result)) return [result];
   return (result as { readonly items: readonly Result[] }).items.flatMap(bytesIn);
 };
 

@@ -5,6 +5,7 @@ import { isError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { isBytes } from '../../core/base/realms.ts';
 import type { Stamp } from '../../core/strong/ballots.ts';
 import type { Facts, InspectionRecord } from '../data/records.ts';
 import { stampFacts, strongCalls, strongInputFacts, voteFacts } from './strong-facts.ts';
@@ -79,7 +80,7 @@ const factsOf = (event: Record<string, unknown>): Facts | undefined => {
     if (name === 'type' || name === 'actorId' || name === 'begunAtMs') continue;
     if (typeof value === 'string') facts[name] = value.slice(0, 120);
     else if (typeof value === 'number' || typeof value === 'boolean') facts[name] = value;
-    else if (value instanceof Uint8Array) facts[`${name}Bytes`] = value.length;
+    else if (isBytes(value)) facts[`${name}Bytes`] = value.length;
     else if (name === 'record') Object.assign(facts, recordFacts(value));
     else if (name === 'reply' || name === 'failure') Object.assign(facts, replyFacts(value));
     else if (name === 'stamp') Object.assign(facts, stampFacts(value as Stamp));
@@ -267,4 +268,4 @@ const namesOf = (commands: readonly { readonly name: string }[]): readonly strin
   commands.slice(0, NAMES_MAX + 1).map(({ name }, at) => (at < NAMES_MAX ? name : '…'));
 
 const valueText = (value: Uint8Array | string): string =>
-  value instanceof Uint8Array ? `${value.length} bytes` : value;
+  isBytes(value) ? `${value.length} bytes` : value;

@@ -3,6 +3,7 @@
  * has a null of its own for an array.
  */
 import { byteString } from '../../core/base/ids.ts';
+import { isBytes } from '../../core/base/realms.ts';
 import { optionOf } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { Listing, countOfItems, eachItemOf, isList } from '../../core/datatypes/listing.ts';
@@ -25,7 +26,7 @@ const reshaped = (list: ListResult, count: number, each: () => Iterable<Result>)
 
 /** Turns all the bytes in `result` into doubles. */
 const doubles = (result: Result): Result => {
-  if (result instanceof Uint8Array) return new RespLine(`,${byteString(result)}`);
+  if (isBytes(result)) return new RespLine(`,${byteString(result)}`);
   if (!isList(result)) return result;
   return reshaped(result, countOfItems(result), function* () {
     for (const item of eachItemOf(result)) yield doubles(item);

@@ -1,5 +1,6 @@
 /** Encodes results as RESP2 or RESP3, and gathers small ones into one write. */
 import { ByteWriter } from '../../core/base/byte-writer.ts';
+import { isBytes } from '../../core/base/realms.ts';
 import { BYTES_PER_STEP, ENTRY_STEPS, SLICE_STEPS, whole } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { Listing, countOfItems, eachItemOf, isList, isLong } from '../../core/datatypes/listing.ts';
@@ -71,7 +72,7 @@ export class ReplyWriter {
   write(result: Result, protocol: Protocol): void {
     if (result === null) this.#line(protocol === 3 ? '_' : '$-1');
     else if (typeof result === 'bigint') this.#line(`:${result}`);
-    else if (result instanceof Uint8Array) {
+    else if (isBytes(result)) {
       this.#line(`$${result.length}`);
       this.writeEncoded(result);
       this.#line('');
@@ -91,7 +92,7 @@ export class ReplyWriter {
       if (isList(item))
         yield* this.writeList(item, protocol, isPushes ? PUSH_SIGNS[protocol] : undefined);
       else this.write(item, protocol);
-      steps += item instanceof Uint8Array ? ITEM_STEPS + item.length / BYTES_PER_STEP : ITEM_STEPS;
+      steps += isBytes(item) ? ITEM_STEPS + item.length / BYTES_PER_STEP : ITEM_STEPS;
       if (steps < SLICE_STEPS.value) continue;
       yield steps;
       steps = 0;
@@ -131,8 +132,7 @@ export class ReplyWriter {
 
 /** Returns a small result with bytes of its own, so that it keeps no larger buffer from being freed. */
 export const copyOf = (result: Result): Result => {
-  if (result instanceof Uint8Array)
-    return result.length < GATHERED_BYTES_MAX ? new Uint8Array(result) : result;
+  if (isBytes(result)) return result.length < GATHERED_BYTES_MAX ? new Uint8Array(result) : result;
   if (!isList(result) || result instanceof Listing || result instanceof Pushes) return result;
   return isLong(result.items.length)
     ? result
@@ -142,7 +142,7 @@ export const copyOf = (result: Result): Result => {
 /** About how many bytes the reply holds until it is written, or how many are then written. */
 export const sizeOf = (result: Result, which: 'heldBytes' | 'bytes' = 'heldBytes'): number => {
   if (result === null || typeof result === 'bigint') return REPLY_BYTES;
-  if (result instanceof Uint8Array) return REPLY_BYTES + result.length;
+  if (isBytes(result)) return REPLY_BYTES + result.length;
   if ('text' in result) return REPLY_BYTES + result.text.length;
   if (result instanceof Listing) {
     return (

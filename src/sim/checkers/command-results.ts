@@ -3,6 +3,7 @@
  * history of merges. What the commands do to such a key is tested against Redis elsewhere.
  */
 import { byteString, keyOfText } from '../../core/base/ids.ts';
+import { isBytes } from '../../core/base/realms.ts';
 import type { Datatype } from '../../core/datatypes/content.ts';
 import { EXPIRY_COMMANDS } from '../../core/datatypes/commands/expiries.ts';
 import { RANDOM_COMMANDS } from '../../core/datatypes/commands/random-picks.ts';
@@ -57,7 +58,7 @@ export const checkResults = (
   results: readonly Result[],
 ): void => {
   if (commands.some((command) => UNJUDGED.has(command.name))) return;
-  const items = leavesOf(value).filter((leaf) => leaf instanceof Uint8Array);
+  const items = leavesOf(value).filter((leaf) => isBytes(leaf));
   // A reply has each member before its score, and ZADD has them the other way round.
   const fill = { name: FILLED_BY[type], args: type === 'sorted-set' ? items.toReversed() : items };
   const operations = [[fill], commands].map((each) => ({ commands: each, stopsAtError: false }));
@@ -77,7 +78,7 @@ const leavesOf = (result: Result): readonly Leaf[] =>
 
 const textOf = (result: Result, command: string): string => {
   const texts = leavesOf(result).map((leaf) => {
-    if (leaf instanceof Uint8Array) return byteString(leaf);
+    if (isBytes(leaf)) return byteString(leaf);
     return leaf instanceof Object ? leaf.text : `${leaf}`;
   });
   const width = UNORDERED[command];

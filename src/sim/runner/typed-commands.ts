@@ -1,4 +1,5 @@
 /** For each type of key: the commands of its changes, and how its value tells which it holds. */
+import { isBytes } from '../../core/base/realms.ts';
 import type { ArrayResult } from '../../core/datatypes/commands/spec.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import type { ValueType } from '../checkers/command-results.ts';
@@ -28,7 +29,7 @@ const amountOf = (id: number): bigint => 4n ** BigInt(id);
 export const stringOf = (id: number): string => `${BigInt(id + 1) * BASE_UNIT}`;
 
 const textOf = (result: Result): string =>
-  result instanceof Uint8Array ? new TextDecoder().decode(result) : '';
+  isBytes(result) ? new TextDecoder().decode(result) : '';
 
 const itemsOf = (result: Result): readonly Result[] => (result as ArrayResult).items;
 

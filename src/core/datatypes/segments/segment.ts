@@ -2,6 +2,7 @@
 import { BYTES_PER_STEP } from '../../base/slices.ts';
 import type { Slices } from '../../base/slices.ts';
 import { CoterieError } from '../../base/errors.ts';
+import { isBytes } from '../../base/realms.ts';
 import type { SegmentId } from '../../record/segment-list.ts';
 import type { Dotted } from '../state.ts';
 import { Entries } from './entries.ts';
@@ -67,7 +68,7 @@ export class Segment {
 
   get entries(): Entries {
     this.hold();
-    if (this.#entries instanceof Uint8Array) this.#entries = new Entries(this.#entries);
+    if (isBytes(this.#entries)) this.#entries = new Entries(this.#entries);
     return this.#entries as Entries;
   }
 

@@ -3,6 +3,7 @@ import type { BackupPage, BackupTree, Standing } from '../../../core/backup/back
 import { CoterieError } from '../../../core/base/errors.ts';
 import { byteString, partitionId } from '../../../core/base/ids.ts';
 import type { NodeId, PartitionId } from '../../../core/base/ids.ts';
+import { isBytes } from '../../../core/base/realms.ts';
 import { NOTHING_CARRIED } from '../../../core/load/admission.ts';
 import { ALL_LEAVES, areRuns } from '../../../core/merkle/leaf-runs.ts';
 import type { LeafRun } from '../../../core/merkle/leaf-runs.ts';
@@ -206,7 +207,7 @@ const partitionArgument = ({ ring }: BackupParts, args: AdminArguments): Partiti
 
 const bytesArgument = (args: AdminArguments, name: string): Uint8Array | undefined => {
   const item = args[name] ?? undefined;
-  if (item === undefined || item instanceof Uint8Array) return item;
+  if (item === undefined || isBytes(item)) return item;
   throw badArgument(`the argument ${name}`, 'a byte string', item);
 };
 
@@ -227,7 +228,7 @@ const isRun = (item: Partial<LeafRun> | null): item is LeafRun =>
   [item?.first, item?.count].every((each) => typeof each === 'number' && uintOf(each) === each);
 
 const isSegmentId = (id: unknown): id is Uint8Array =>
-  id instanceof Uint8Array && id.length === SEGMENT_ID_BYTES;
+  isBytes(id) && id.length === SEGMENT_ID_BYTES;
 
 const idsOf = ({ ids }: AdminArguments): readonly SegmentId[] => {
   if (Array.isArray(ids) && ids.every(isSegmentId)) return ids.map((id) => byteString(id));

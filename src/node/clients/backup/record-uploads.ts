@@ -4,6 +4,7 @@
  */
 import { CoterieError } from '../../../core/base/errors.ts';
 import type { Key } from '../../../core/base/ids.ts';
+import { isBytes } from '../../../core/base/realms.ts';
 import type { Clock, Timer } from '../../../ports/clock.ts';
 import { badArgument, keyOfItem, uintOf } from '../../../wire/fields.ts';
 import type { AdminArguments } from '../../runtime/capability/admin-commands.ts';
@@ -71,7 +72,7 @@ export class RecordUploads {
 
   #checked({ key, of, at, bytes }: AdminArguments) {
     const name = keyOfItem(key, 'the argument key');
-    if (!(bytes instanceof Uint8Array)) {
+    if (!isBytes(bytes)) {
       throw badArgument('the argument bytes', 'a byte string', bytes);
     }
     const [whole, from] = [uintOf(of), uintOf(at)];

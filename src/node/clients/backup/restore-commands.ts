@@ -7,6 +7,7 @@ import { ENTRY_BYTES_MAX } from '../../../core/backup/backup.ts';
 import { decodeBundle } from '../../../core/backup/bundle.ts';
 import { CoterieError } from '../../../core/base/errors.ts';
 import { showKey } from '../../../core/base/ids.ts';
+import { isBytes } from '../../../core/base/realms.ts';
 import { decodeRecord } from '../../../core/record/record-bytes.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import { badArgument, keyOfItem } from '../../../wire/fields.ts';
@@ -108,7 +109,7 @@ const rowsOf = (parts: RestoreParts, { rows }: AdminArguments): readonly KeyedRe
   if (!Array.isArray(rows)) throw badArgument('the argument rows', 'an array', rows);
   return rows.map((row: unknown): KeyedRecord => {
     const [name, record] = Array.isArray(row) ? (row as unknown[]) : [];
-    if (name === undefined || !(record instanceof Uint8Array)) {
+    if (name === undefined || !isBytes(record)) {
       throw badArgument('a row', 'a key and a record', row);
     }
     return checkedRow(parts, { key: keyOfItem(name), record });

@@ -7,6 +7,7 @@ import type { Receipt } from '../../../core/backup/restore-quorum.ts';
 import { CoterieError } from '../../../core/base/errors.ts';
 import { bytesOfKey, partitionId, showKey } from '../../../core/base/ids.ts';
 import type { PartitionId } from '../../../core/base/ids.ts';
+import { isBytes } from '../../../core/base/realms.ts';
 import { fullSizeOf } from '../../../core/record/record-bytes.ts';
 import { badArgument } from '../../../wire/fields.ts';
 import type { KeyedRecord } from '../../../wire/peer-messages.ts';
@@ -103,7 +104,7 @@ const rowsOf = (
   { form, rows: page }: AdminArguments,
 ): readonly CheckedRow[] => {
   if (form !== PAGE_FORM) throw badArgument('the argument form', `${PAGE_FORM}`, form);
-  if (!(page instanceof Uint8Array)) throw badArgument('the argument rows', 'a byte string', page);
+  if (!isBytes(page)) throw badArgument('the argument rows', 'a byte string', page);
   try {
     // The intake keeps these bytes, so they must not be those of a frame.
     const { rows, damaged } = checkPage(parts, partition, decodePage(new Uint8Array(page)));

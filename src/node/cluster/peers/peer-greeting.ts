@@ -14,6 +14,7 @@
 import { ByteWriter } from '../../../core/base/byte-writer.ts';
 import { isNodeId } from '../../../core/base/ids.ts';
 import type { NodeId } from '../../../core/base/ids.ts';
+import { isBytes } from '../../../core/base/realms.ts';
 import type { Digest } from '../../../ports/digest.ts';
 import type { Connection } from '../../../ports/links.ts';
 import type { Random } from '../../../ports/random.ts';
@@ -95,7 +96,7 @@ export class Greeting {
   }
 
   #proves(role: GreetingParts['role'], proof: unknown): boolean {
-    if (!(proof instanceof Uint8Array)) return false;
+    if (!isBytes(proof)) return false;
     // Tries every secret, so that the time does not tell which one fits.
     const fits = this.#parts.secrets.map((secret) =>
       sameInConstantTime(this.#proof(role, secret), proof),
@@ -141,4 +142,4 @@ const isHello = ({ protocol, cluster, node, start, nonce }: Hello): boolean =>
   typeof cluster === 'string' &&
   isNodeId(node) &&
   typeof start === 'string' &&
-  (nonce === undefined || nonce instanceof Uint8Array);
+  (nonce === undefined || isBytes(nonce));

@@ -6,6 +6,7 @@ import type { WatcherEvent, WatcherInput, WatcherPorts } from '../../../../actor
 import type { Charge, Deadline } from '../../../core/base/deadline.ts';
 import type { Key, NodeId } from '../../../core/base/ids.ts';
 import { knob } from '../../../core/base/knobs.ts';
+import { isBytes } from '../../../core/base/realms.ts';
 import { isRowKey, sortOf } from '../../../core/base/row-keys.ts';
 import {
   hasTyped,
@@ -291,7 +292,7 @@ export class Watcher implements Listener, WatcherPorts {
     let nextMs = Infinity;
     for (const { value, expiresAt = Infinity } of siblings) {
       if (expiresAt <= nowMs) this.#expiredUpToMs = Math.max(this.#expiredUpToMs, expiresAt);
-      else if (value instanceof Uint8Array) nextMs = Math.min(nextMs, expiresAt);
+      else if (isBytes(value)) nextMs = Math.min(nextMs, expiresAt);
       else if (value === 'expired') this.#droppedUpToMs = Math.max(this.#droppedUpToMs, expiresAt);
     }
     if (nextMs < Infinity) this.#expiries ??= this.#newExpiries();
@@ -314,10 +315,7 @@ export class Watcher implements Listener, WatcherPorts {
   /** Whether this node's time, or that by which bytes were dropped, has gone back (W5). */
   #mayShowExpired({ rows }: ReadRows, nowMs: number): boolean {
     const isBack = ({ value, isTyped, expiresAt = Infinity }: Sibling): boolean =>
-      value instanceof Uint8Array &&
-      !isTyped &&
-      nowMs < expiresAt &&
-      expiresAt <= this.#droppedUpToMs;
+      isBytes(value) && !isTyped && nowMs < expiresAt && expiresAt <= this.#droppedUpToMs;
     return nowMs < this.#expiredUpToMs || rows.some(({ record }) => record.siblings.some(isBack));
   }
 

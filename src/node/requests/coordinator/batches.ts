@@ -13,6 +13,7 @@ import type { GetInput, GetReply } from '../../../../actors/get.ts';
 import type { MintedWrite } from '../../../../actors/put.ts';
 import { earliestOf } from '../../../core/base/deadline.ts';
 import type { Deadline } from '../../../core/base/deadline.ts';
+import { isBytes } from '../../../core/base/realms.ts';
 import type { RoundRead } from '../../../core/quorum/read-tally.ts';
 import type { RecordOfKey } from '../../../core/record/record.ts';
 import type { Trace } from '../../../ports/trace.ts';
@@ -160,7 +161,7 @@ export class Batches {
     const refused: (readonly [RequestId, PutReply])[] = [];
     outcomes.forEach((outcome, index) => {
       const { request, command, deadline } = waiting[index]!;
-      if (outcome instanceof Uint8Array) {
+      if (isBytes(outcome)) {
         written.push({ request, command, deadline, context: outcome });
       } else {
         const { code, message, details } = outcome.error;

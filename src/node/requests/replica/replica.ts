@@ -8,6 +8,7 @@ import { CoterieError } from '../../../core/base/errors.ts';
 import type { ErrorCode } from '../../../core/base/errors.ts';
 import { actorId, showKey, startOf } from '../../../core/base/ids.ts';
 import type { Key, NodeId, PartitionId, PutId, StartId } from '../../../core/base/ids.ts';
+import { isBytes } from '../../../core/base/realms.ts';
 import { asAnswer, decodeForm, encodeForm, formToKeep } from '../../../core/record/record-bytes.ts';
 import {
   EMPTY_RECORD,
@@ -171,7 +172,7 @@ export class Replica {
     const isNew = hasNewDot || !sameRecord(now.record, held.record);
     const minted = this.#keep(key, slot, now, { isNew, isMadeOfHeld, context });
     if (minted.type === 'minted') return { outcomes, minted };
-    const all = outcomes.map((it) => (it instanceof Uint8Array ? minted : it));
+    const all = outcomes.map((it) => (isBytes(it) ? minted : it));
     return { outcomes: all, minted: undefined };
   }
 

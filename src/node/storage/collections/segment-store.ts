@@ -7,6 +7,7 @@
 import { byteString, bytesOfString } from '../../../core/base/ids.ts';
 import type { Key } from '../../../core/base/ids.ts';
 import { knob } from '../../../core/base/knobs.ts';
+import { isBytes } from '../../../core/base/realms.ts';
 import type { Slices } from '../../../core/base/slices.ts';
 import { MissingSegment } from '../../../core/datatypes/segments/segment.ts';
 import type { SegmentSource } from '../../../core/datatypes/segments/segment.ts';
@@ -245,7 +246,7 @@ export class SegmentStore {
   #stored(recordName: Uint8Array, id: SegmentId): Uint8Array | undefined {
     const { digest, memtable } = this.#dependencies;
     const buffered = memtable.segment(prefixOf(digest, recordName) + id);
-    return buffered instanceof Uint8Array ? buffered : onDisk(this.#dependencies, recordName, id);
+    return isBytes(buffered) ? buffered : onDisk(this.#dependencies, recordName, id);
   }
 
   /** A damaged record does not tell its segments, so the table is asked. */

@@ -3,6 +3,7 @@
  * under way. Reads look here first, newest layer first. A durable layer is dropped.
  */
 import type { Key, NodeId, PartitionId } from '../../../core/base/ids.ts';
+import { isBytes } from '../../../core/base/realms.ts';
 import type { Hint, Place, Row } from './stored.ts';
 
 export type RecordChange = {
@@ -121,7 +122,7 @@ export class Memtable {
   /** The change of its record has to follow before the layer is sealed. */
   putSegment(name: string, change: SegmentChange): void {
     const earlier = this.#open.segments.get(name);
-    if (earlier instanceof Uint8Array) this.#open.bytes -= earlier.length;
+    if (isBytes(earlier)) this.#open.bytes -= earlier.length;
     if (change !== 'removed') this.#open.bytes += change.length;
     this.#open.segments.set(name, change);
   }

@@ -1,0 +1,6 @@
+import { useBothPackages } from '../clients.mjs';
+
+export async function GET() {
+  await useBothPackages();
+  return new Response('ok');
+}

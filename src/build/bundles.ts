@@ -1,0 +1,37 @@
+/** Writes the files that programs load. Run it from the root, after `tsc`. */
+import { writeFileSync } from 'node:fs';
+import { build } from 'esbuild';
+import { CLIENT_BUNDLE, CLIENT_ENTRIES } from './client-bundle.ts';
+import { writeCommonJs } from './commonjs.ts';
+
+// Node spends most of an import on finding and linking files, so it gets a few large ones.
+await build({
+  entryPoints: {
+    'start-node': 'dist/src/index.js',
+    sim: 'dist/src/sim/simulator.js',
+    ...Object.fromEntries(CLIENT_ENTRIES.map((name) => [name, `dist/src/client/${name}.js`])),
+  },
+  bundle: true,
+  // The entries share one copy of each module.
+  splitting: true,
+  format: 'esm',
+  platform: 'node',
+  packages: 'external',
+  // It lies beside `server`, so that the path to the inspector's page is the same.
+  outdir: 'dist/src/bundle',
+  logLevel: 'warning',
+});
+// The warning must load before any dependency, which a part of the bundle would not.
+writeFileSync(
+  'dist/src/bundle/node.js',
+  "import '../adapters/bundle-warning.js';\nexport * from './start-node.js';\n",
+);
+
+await build({
+  ...CLIENT_BUNDLE,
+  entryPoints: ['dist/src/client/browser.js'],
+  minify: true,
+  outfile: 'dist/client/coterie.js',
+});
+
+await writeCommonJs('dist/client', '../src/client');
