@@ -80,7 +80,13 @@ const compile = (files: readonly string[]): void => {
   const project = 'dist/tsconfig.json';
   const settings = {
     extends: '../tsconfig.json',
-    compilerOptions: { noCheck: true, noResolve: true, declaration: false, types: [] },
+    compilerOptions: {
+      noCheck: true,
+      noResolve: true,
+      declaration: false,
+      removeComments: true,
+      types: [],
+    },
     include: [],
     files: files.map((file) => `../${file}`),
   };

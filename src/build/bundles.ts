@@ -1,14 +1,15 @@
 /** Writes the files that programs load. Run it from the root, after `tsc`. */
-import { writeFileSync } from 'node:fs';
+import { readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { build } from 'esbuild';
 import { CLIENT_BUNDLE, CLIENT_ENTRIES } from './client-bundle.ts';
 import { writeCommonJs } from './commonjs.ts';
+import { declarationsOf } from './declarations.ts';
 
 // Node spends most of an import on finding and linking files, so it gets a few large ones.
 await build({
   entryPoints: {
     'start-node': 'dist/src/index.js',
-    sim: 'dist/src/sim/simulator.js',
     ...Object.fromEntries(CLIENT_ENTRIES.map((name) => [name, `dist/src/client/${name}.js`])),
   },
   bundle: true,
@@ -35,3 +36,12 @@ await build({
 });
 
 await writeCommonJs('dist/client', '../src/client');
+
+// Most declarations are of parts that no program can import, and would only enlarge the package.
+const entries = Object.values<{ types?: string }>(
+  JSON.parse(readFileSync('package.json', 'utf8')).exports,
+);
+const needed = declarationsOf(entries.flatMap(({ types }) => types ?? []));
+for (const name of readdirSync('dist', { recursive: true, encoding: 'utf8' })) {
+  if (name.endsWith('.d.ts') && !needed.has(join('dist', name))) rmSync(join('dist', name));
+}

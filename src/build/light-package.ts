@@ -3,10 +3,11 @@
  * its only dependency. Run it from the root, after the build.
  */
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { join, relative } from 'node:path';
 import { build } from 'esbuild';
 import { CLIENT_ENTRIES, NODE_CLIENT_BUNDLE } from './client-bundle.ts';
 import { writeCommonJs } from './commonjs.ts';
+import { declarationsOf } from './declarations.ts';
 
 const OUT = 'dist/coterie-client';
 
@@ -21,14 +22,8 @@ const read = (path: string): string => readFileSync(path, 'utf8');
 
 /** Copies the declarations of `entries`, and all that they import. */
 const copyTypes = (entries: readonly string[]): void => {
-  const files = new Set(entries.map((entry) => join('dist/src/client', `${entry}.d.ts`)));
-  // The loop also visits the files that it adds.
-  for (const file of files) {
-    cpSync(file, join(OUT, 'types', relative('dist', file)));
-    for (const [, path] of read(file).matchAll(/(?:from |import\()['"](\.[^'"]*)\.[jt]s['"]/g)) {
-      files.add(join(dirname(file), `${path}.d.ts`));
-    }
-  }
+  const files = declarationsOf(entries.map((entry) => `dist/src/client/${entry}.d.ts`));
+  for (const file of files) cpSync(file, join(OUT, 'types', relative('dist', file)));
 };
 
 const typesOf = (entry: string): string => `./types/src/client/${entry}.d.ts`;

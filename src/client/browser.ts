@@ -3,7 +3,7 @@ import type { Client } from './api/client.ts';
 import { connectOn } from './api/connect.ts';
 import type { ConnectOptions } from './calls/options.ts';
 import { smallMd5 } from './transport/small-md5.ts';
-import { webClock, webRandom, webSockets } from './transport/web-socket.ts';
+import { webClock, webRandom, webSockets, webWarn } from './transport/web-socket.ts';
 
 export * from './exports.ts';
 
@@ -15,6 +15,7 @@ const WEB = {
   clock: webClock,
   random: webRandom,
   md5: smallMd5,
+  warn: webWarn,
   pingEveryMs: PING_EVERY_MS,
   coordination: 'server',
 } as const;

@@ -12,7 +12,7 @@ import type {
 } from '../wire/client-messages.ts';
 import { Client } from './api/client.ts';
 import type { ClientOptions, ClientParts } from './api/client.ts';
-import { nodeHeed } from './transport/node-socket.ts';
+import { nodeHeed, nodeWarn } from './transport/node-socket.ts';
 import type { Ending, Transport } from './transport/transport.ts';
 
 /** A client of a node in this process: no socket, no codec. */
@@ -20,7 +20,8 @@ export const clientOver = (
   handler: ClientHandler,
   parts: ClientParts,
   options?: ClientOptions,
-): Client => new Client(directTransport(handler), { heed: nodeHeed, ...parts }, options);
+): Client =>
+  new Client(directTransport(handler), { heed: nodeHeed, warn: nodeWarn, ...parts }, options);
 
 const directTransport = (handler: ClientHandler): Transport => {
   const underWay = new Set<(ending: Ending) => void>();

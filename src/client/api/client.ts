@@ -102,13 +102,14 @@ export class Client {
   readonly #updater: Updater;
   readonly #ranges: Ranges;
   readonly #access: KeyAccess;
-  #hasWarned = false;
+  #warnOnce: ClientParts['warn'];
   readonly [INTERNALS]: Internals;
 
   /** Over any transport; `connect` and `clientOver` make the usual ones. Throws BAD_TIMEOUT. */
   constructor(transport: Transport, parts: ClientParts, options: ClientOptions = {}) {
     const session = options.session === true ? new Session() : undefined;
     this.#executor = new Executor(transport, parts, options);
+    this.#warnOnce = parts.warn;
     this.#reader = new Reader(this.#executor, session);
     this.#writer = new Writer(this.#executor, session);
     this.#setter = new Setter(this.#executor);
@@ -383,9 +384,10 @@ export class Client {
       this.#writer.newPut(keyOf(key), bytesToSend(value), { ...timed, context }),
     );
     return runMany(planOfPuts(puts, this.#writer, timed), this.#executor, timed, (count) => {
-      if (this.#hasWarned) return;
-      this.#hasWarned = true;
-      console.warn(`coterie: ${count} of ${puts.length} puts failed or were cancelled. ${UNREAD}`);
+      this.#warnOnce?.(
+        `coterie: ${count} of ${puts.length} puts failed or were cancelled. ${UNREAD}`,
+      );
+      this.#warnOnce = undefined;
     });
   }
 

@@ -31,7 +31,7 @@ const sourceOf =
       .then(gave, threw);
 
 export const connectOn = (
-  { sockets, clock, random, md5, pingEveryMs, heed, coordination: usual }: Platform,
+  { sockets, clock, random, md5, pingEveryMs, heed, warn, coordination: usual }: Platform,
   seeds: string | readonly string[],
   given: ConnectOptions,
 ): Client => {
@@ -54,7 +54,7 @@ export const connectOn = (
   // A variable that is not set becomes "undefined", which is refused as an address.
   const typed = parseList([seeds].flat().map(String))!;
   const addresses = typed.map((each) => parseClientAddress(each) ?? each);
-  const parts = { clock, random, heed, events: new Events() };
+  const parts = { clock, random, heed, warn, events: new Events() };
   const token = typeof source === 'function' ? new Tokens(sourceOf(source), clock) : source;
   const tokens = token instanceof Tokens ? token : undefined;
   const asked = { ...options, name, token, queueMax, pingEveryMs, addresses: known, cluster, node };

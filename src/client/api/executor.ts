@@ -31,6 +31,8 @@ export type ClientParts = {
   readonly tokens?: Tokens | undefined;
   /** Gets the signal of each operation before anything listens to it. */
   readonly heed?: ((signal: AbortSignal) => void) | undefined;
+  /** Tells the programmer of a mistake that no result can show. */
+  readonly warn?: ((text: string) => void) | undefined;
 };
 
 /** Makes the request of one try: `timeoutMs` is the time the node may take. */

@@ -1,5 +1,5 @@
 /** What a client needs of Node. */
-import { nodeClock, nodeHeed, nodeMd5, nodeRandom, nodeSockets } from './node-socket.ts';
+import { nodeClock, nodeHeed, nodeMd5, nodeRandom, nodeSockets, nodeWarn } from './node-socket.ts';
 
 export const NODE_PLATFORM = {
   sockets: nodeSockets,
@@ -8,4 +8,5 @@ export const NODE_PLATFORM = {
   md5: nodeMd5,
   coordination: 'owner',
   heed: nodeHeed,
+  warn: nodeWarn,
 } as const;

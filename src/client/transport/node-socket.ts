@@ -167,3 +167,5 @@ export const nodeHeed = (signal: AbortSignal): void => {
     // A signal that is not Node's own, such as jsdom's: Node does not warn about those.
   }
 };
+
+export const nodeWarn = (text: string): void => process.emitWarning(text);

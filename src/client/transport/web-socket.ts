@@ -63,3 +63,5 @@ export const webRandom: Random = {
   fraction: () => Math.random(),
   bytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
 };
+
+export const webWarn = (text: string): void => console.warn(text);

@@ -71,8 +71,8 @@ story(
 );
 
 story('putMany warns once if puts fail and nobody looks', async ({ client }, { after }) => {
-  const [{ warn }, warnings] = [console, []];
-  console.warn = (text) => warnings.push(text);
+  const [{ emitWarning }, warnings] = [process, []];
+  process.emitWarning = (text) => warnings.push(text);
   const put = (w) => client.putMany([{ key: 'k', value: 'v' }], { w });
   try {
     put(2);
@@ -82,7 +82,7 @@ story('putMany warns once if puts fail and nobody looks', async ({ client }, { a
     [9, 9].forEach(put);
     await after(100);
   } finally {
-    console.warn = warn;
+    process.emitWarning = emitWarning;
   }
   assert.match(warnings.join('\n'), /^coterie: 1 of 1 puts .*setMany.*$/);
 });
