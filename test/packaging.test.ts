@@ -102,7 +102,7 @@ packaging('what is packed is what a user runs or reads, and no more', async () =
   ];
   const paths = packed.files.map(({ path }) => path);
   const wanted =
-    /^(?:package\.json|LICENSE|README\.md|actors\/README\.md|dist\/client\/(?:coterie\.js|[\w-]+\.(?:cjs|d\.cts))|dist\/(?:actors|src)\/.+\.(?:js|d\.ts|html|css|svg)|src\/ops\/[\w.-]+|src\/(?:wire\/PROTOCOL\.md|wire\/protocol\.cddl|core\/RULES\.md|inspector\/screens\/\w+\.png|node\/CONFIGURATION\.md|docs\/[\w/-]+\.md))$/;
+    /^(?:package\.json|LICENSE|README\.md|actors\/(?:README\.md|[\w-]+\.ts)|src\/examples\/.+|dist\/client\/(?:coterie\.js|[\w-]+\.(?:cjs|d\.cts))|dist\/(?:actors|src)\/.+\.(?:js|d\.ts|html|css|svg)|src\/ops\/[\w.-]+|src\/(?:wire\/PROTOCOL\.md|wire\/protocol\.cddl|core\/RULES\.md|inspector\/screens\/\w+\.png|node\/CONFIGURATION\.md|docs\/[\w/-]+\.md))$/;
   assert.deepEqual(
     paths.filter((path) => !wanted.test(path)),
     [],
@@ -113,6 +113,9 @@ packaging('what is packed is what a user runs or reads, and no more', async () =
   );
   for (const needed of ['dist/src/cli/main.js', 'dist/src/index.js', 'dist/src/index.d.ts']) {
     assert.ok(paths.includes(needed), `${needed} is missing`);
+  }
+  for (const [, link] of readFileSync(join(ROOT, 'README.md'), 'utf8').matchAll(/\]\(([^)#]+)/g)) {
+    assert.ok(paths.includes(link), `the README links to ${link}`);
   }
   const docs = readdirSync(join(ROOT, 'src/docs'), { recursive: true });
   for (const page of docs.filter((path) => path.endsWith('.md'))) {
