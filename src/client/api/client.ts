@@ -379,7 +379,7 @@ export class Client {
   ): AsyncIterableIterator<PutOne> {
     checkPlace(arguments, 1, LIFETIME);
     const timed = this.#executor.timed(options);
-    for (const entry of entries) checkEntry(entry, 'putMany');
+    for (const entry of entries) checkEntry(entry);
     const puts = entries.map(({ key, value, context }) =>
       this.#writer.newPut(keyOf(key), bytesToSend(value), { ...timed, context }),
     );

@@ -7,10 +7,26 @@ import type { ValueInput } from '../calls/inputs.ts';
 import { checkSetOptions, checkTtlMs } from '../calls/option-checks.ts';
 import type { Modification, SetOptions } from '../calls/options.ts';
 import { onlyValueOf } from '../calls/values.ts';
+import type { Values } from '../calls/values.ts';
+import type { Timed } from './executor.ts';
 import type { Internals } from './internals.ts';
 import { sendCommands } from './operate.ts';
+import type { Reader } from './reader.ts';
 
 const OLD_NODE = 'modify needs nodes of 0.4.0 or later, and an older one orders this key';
+
+/** A fallback's copy counts towards R, but may come from a lone owner that has missed a logout. */
+const readOwners = async (reader: Reader, key: Key, timed: Timed<SetOptions>): Promise<Values> => {
+  const read = await reader.readFirst(key, timed, 'one-owner');
+  if (!read.degraded) return read;
+  return reader.readFirst(key, { ...timed, strict: true }).catch((error: CoterieError) => {
+    // A signed token does not allow a strict read.
+    if (error.code !== 'FORBIDDEN') throw error;
+    throw new CoterieError('QUORUM_NOT_MET', 'too few owners of the key answered', {
+      outcome: 'refused',
+    });
+  });
+};
 
 export const modify = (
   { executor, reader, updater }: Internals,
@@ -24,7 +40,7 @@ export const modify = (
   return executor.whole(options, (timed) => {
     const turn = { key, options: timed, kind: 'modify' } as const;
     return updater.inTurn(turn, async () => {
-      const old = onlyValueOf(await reader.readFirst(key, timed), 'modify');
+      const old = onlyValueOf(await readOwners(reader, key, timed), 'modify');
       // It gets a copy, which it may edit in place.
       const made = await updater.changed(turn, change(old && bytesOf(old)));
       if (made === undefined) return old;

@@ -2,7 +2,7 @@
 import { CoterieError } from '../../core/base/errors.ts';
 import { badArgument } from '../../wire/fields.ts';
 import type { KeyInput, ValueInput } from '../calls/inputs.ts';
-import { checkEntry, checkSetOptions } from '../calls/option-checks.ts';
+import { checkSetOptions } from '../calls/option-checks.ts';
 import type { SetOptions } from '../calls/options.ts';
 
 type Keyed<T> = { readonly key: KeyInput; readonly value: T };
@@ -10,7 +10,7 @@ type Entry<T> = Keyed<T> | readonly [KeyInput, T];
 /** Objects or pairs, such as those of a `Map`. They are read only as fast as they are sent. */
 export type Entries<T> = Iterable<Entry<T>> | AsyncIterable<Entry<T>>;
 
-/** Has the code of the first failure. All keys that it does not list were set. */
+/** Has the code of the first failure. Of the entries that were read, all others were set. */
 export type SetManyError = CoterieError & {
   /** Nothing was written for these keys. */
   readonly refused: readonly KeyInput[];
@@ -24,6 +24,13 @@ const SETS_MAX = 64;
 const BYTES_MAX = 2 * 1024 * 1024;
 /** After so many retryable failures in a row the rest is not sent, since each would wait in vain. */
 const FAILURES_MAX = 2 * SETS_MAX;
+const NO_OPTIONS =
+  'an entry has only a key and a value: give { ttlMs } to setMany, for all of them';
+
+const keyedOf = <T>(entry: Entry<T>): Keyed<T> =>
+  Array.isArray(entry)
+    ? { ...entry.slice(2), key: entry[0], value: entry[1] }
+    : { ...(entry as Keyed<T>) };
 
 export const setMany = async <T>(
   target: Target,
@@ -39,6 +46,7 @@ export const setMany = async <T>(
   const failed = { refused: [] as KeyInput[], unknown: [] as KeyInput[] };
   const open = { sets: 0, bytes: 0 };
   let [count, failuresInRow] = [0, 0];
+  let hasGivenUp = false;
   let first: CoterieError | undefined;
   let wake: (() => void) | undefined;
   const nextEnd = (): Promise<void> => new Promise((resolve) => (wake = resolve));
@@ -47,7 +55,7 @@ export const setMany = async <T>(
     let bytes = 0;
     open.sets += 1;
     try {
-      checkEntry(entry, 'setMany');
+      if (Object.keys(entry).length > 2) throw new CoterieError('BAD_ARGUMENT', NO_OPTIONS);
       const value = encode(entry.value);
       open.bytes += bytes = Number(value?.length) || 0;
       await target.set(entry.key, value, options);
@@ -59,6 +67,7 @@ export const setMany = async <T>(
       first ??= error;
       failed[error.outcome].push(entry.key);
       if (error.retryable) failuresInRow += 1;
+      hasGivenUp ||= error.code === 'CANCELLED' || failuresInRow >= FAILURES_MAX;
     }
     open.sets -= 1;
     open.bytes -= bytes;
@@ -67,20 +76,20 @@ export const setMany = async <T>(
 
   try {
     for await (const given of entries) {
-      const entry = Array.isArray(given)
-        ? { key: given[0], value: given[1] }
-        : { ...(given as Keyed<T>) };
+      const entry = keyedOf(given);
       count += 1;
-      if (failuresInRow >= FAILURES_MAX) failed.refused.push(entry.key);
+      if (hasGivenUp) failed.refused.push(entry.key);
       else void set(entry);
       while (open.sets >= SETS_MAX || open.bytes >= BYTES_MAX) await nextEnd();
+      // A generator may never end.
+      if (hasGivenUp && !('length' in list || 'size' in list)) break;
     }
   } finally {
     while (open.sets > 0) await nextEnd();
   }
   if (first === undefined) return;
   const [refused, unknown] = [failed.refused.length, failed.unknown.length];
-  const message = `of ${count} sets, ${refused} were refused and ${unknown} are unknown; the first: ${first.message}`;
+  const message = `of ${count} entries read, ${refused} were refused and ${unknown} are unknown; the first: ${first.message}`;
   const outcome = refused === count ? 'refused' : 'unknown';
   throw Object.assign(new CoterieError(first.code, message, { outcome }), failed);
 };

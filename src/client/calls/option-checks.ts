@@ -204,10 +204,10 @@ const OF_ALL_PUTS = [
 ] as const satisfies readonly (keyof PutOptions)[];
 
 /** Throws CoterieError BAD_ARGUMENT for an option that stands beside one key of many. */
-export const checkEntry = (entry: object, method: string): void => {
+export const checkEntry = (entry: WriteOptions): void => {
   for (const name of OF_ALL_PUTS) {
-    if ((entry as WriteOptions)[name] === undefined) continue;
-    const message = `${name} is not an option of a single entry: give it to ${method}, for all of them`;
+    if (entry[name] === undefined) continue;
+    const message = `${name} is not an option of a single entry: give it to putMany, for all of them`;
     throw new CoterieError('BAD_ARGUMENT', message);
   }
 };

@@ -70,6 +70,22 @@ story(
   { retriesMax: 0 },
 );
 
+story(
+  'setMany ignores no lifetime, and leaves a generator when it is aborted',
+  async ({ client }) => {
+    const timed = [['a', 'v', 1000], { key: 'b', value: 'v', ttl: 1000 }];
+    await assert.rejects(client.setMany(timed), { message: /ttlMs/, refused: ['a', 'b'] });
+    let read = 0;
+    const many = (function* () {
+      while (++read < 10_000) yield ['k', 'v'];
+    })();
+    await assert.rejects(client.setMany(many, { signal: AbortSignal.abort() }), {
+      code: 'CANCELLED',
+    });
+    assert.ok(read < 100);
+  },
+);
+
 story('putMany warns once if puts fail and nobody looks', async ({ client }, { after }) => {
   const [{ emitWarning }, warnings] = [process, []];
   process.emitWarning = (text) => warnings.push(text);

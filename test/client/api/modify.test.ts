@@ -2,7 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { json } from '../../../src/client/datatypes/codecs.ts';
 import { suite } from '../../suite.ts';
-import { loseAnswer, simulatedStrong } from '../simulated.ts';
+import { loseAnswer, simulated, simulatedStrong } from '../simulated.ts';
 import { inProcess, value } from '../world.ts';
 
 const modify = suite('modify');
@@ -79,6 +79,14 @@ story('a delete goes on without the node that orders its key', async (db, { worl
   assert.equal((await client.delete('k')).acks.length, 2);
   assert.equal((await client.get('k')).state, 'deleted');
 });
+
+modify("does not count a fallback's copy of a lone owner's value", () =>
+  simulated(async ({ connect, leaveOneOwner }) => {
+    const { client } = connect(await leaveOneOwner('k'));
+    await client.operate('k', [['pexpire', 60_000]]);
+    await assert.rejects(client.modify('k', assert.fail), { code: 'QUORUM_NOT_MET' });
+  }, 5),
+);
 
 modify('names an older node as the cause', async () => {
   const results = [{ type: 'error', text: 'ERR syntax error' }];
