@@ -15,9 +15,14 @@ const HOMES: Readonly<Record<string, readonly Home[]>> = {
   'For developers:': [
     { names: ['cluster'], load: async () => (await import('./run/cluster.ts')).addClusterCommand },
     {
-      names: ['get', 'put', 'delete', 'del', 'scan'],
+      names: ['get', 'put'],
       load: async () => (await import('./data/data.ts')).addDataCommands,
     },
+    {
+      names: ['delete', 'del'],
+      load: async () => (await import('./data/delete.ts')).addDeleteCommand,
+    },
+    { names: ['scan'], load: async () => (await import('./data/scan.ts')).addScanCommand },
     {
       names: ['increment', 'set', 'map'],
       load: async () => (await import('./data/typed-keys.ts')).addTypedKeyCommands,
@@ -90,6 +95,16 @@ const HOMES: Readonly<Record<string, readonly Home[]>> = {
   ],
 };
 
+/** What Redis and other tools call a command. By its spelling, commander would suggest a wrong one. */
+const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
+  ['keys', 'scan'],
+  ['incr', 'increment'],
+  ['hgetall', 'map list'],
+  ['rm', 'delete'],
+  ['ping', 'status'],
+  ['version', '--version'],
+]);
+
 /** The program with the commands in the file of `name`; with all if there is no such command. */
 export const programFor = async (name?: string): Promise<Command> => {
   const home = Object.values(HOMES)
@@ -112,6 +127,9 @@ export const programFor = async (name?: string): Promise<Command> => {
     program.version(VERSION, '-V, --version', 'print the version of coterie');
   }
   everywhere(program, 'coterie');
+  const meant = OTHER_NAMES.get(name?.toLowerCase() ?? '');
+  if (meant !== undefined)
+    program.error(`error: unknown command '${name}'\n(Did you mean ${meant}?)`);
   return program;
 };
 

@@ -56,8 +56,51 @@ commands('a duration needs a unit, except where a release took ms', async () => 
   ]) {
     await says(line, 2, '', /expected a duration with a unit/);
   }
-  await says('set add u v --ttl 60000', 0, '1 added\n');
+  await says('set add u v --ttl 60000', 0, '1 added\n', /means 60000 milliseconds/);
+  await says('put brief v --ttl 60', 0, /^applied/, /means 60 milliseconds: write 60s/);
+  await says('put brief v --ttl 60ms', 0, /^applied/);
   await says('help set', 0, /--ttl <duration>/);
+});
+
+commands('del --prefix counts first, and deletes keys of every type in one database', async () => {
+  await Promise.all(Array.from({ length: 200 }, (_, i) => db.put(`user:${i}`, 'v')));
+  await db.put('user:0', 'sibling');
+  await db.setOf('user:set').add('a');
+  await db.increment('user:count');
+  for (const key of ['users', { database: 1, name: 'user:0' }]) await db.set(key, 'v');
+  await says('del user:*', 0, /^applied/, /found nothing to delete at user:\*.*--prefix/);
+  await says('del --prefix user:* --yes', 0, 'deleted 0 keys\n', /leave out the \*/);
+  await says('del --prefix= --yes', 2, '', /is empty/);
+  await says('del users --prefix user: --yes', 2, '', /either a key or --prefix/);
+  await says('del --prefix user: --sort a --yes', 2, '', /cannot be used with/);
+  await says('del --prefix user: --prefix user:1', 3, 'would delete 202 keys\n', /add --yes/);
+  await says(
+    'del --prefix user: --yes --w 9',
+    2,
+    'deleted 0 keys\n',
+    /1\d\d failed.*\n.*BAD_QUORUM/,
+  );
+  const counts = '{"keys":202,"strong":0,"groups":0,"deleted":202,"failed":0}\n';
+  await says('del --prefix user: --yes --json', 0, counts);
+  await says('scan --prefix user', 0, 'users\n');
+  await says('del --prefix user --db 1 --yes --json', 0, /"deleted":1,/);
+  assert.equal((await db.get('users')).text(), 'v');
+});
+
+commands('del --prefix spares strong keys and groups, and then fails', async () => {
+  const spared = ['lock:held', ['locals', 'row']];
+  for (const key of [...spared, 'location']) await db.put(key, 'v');
+  await eventually(
+    'a scan lists the lock',
+    async () => (await db.scan({ prefix: 'lock:held' }).next()).value,
+  );
+  await says('del --prefix loc --yes', 3, 'deleted 1 key\n', /1 strong key.*\n.*1 group/);
+  for (const key of spared) assert.equal((await db.get(key)).text(), 'v');
+});
+
+commands('the names of other tools lead to ours', async () => {
+  await says('ping', 2, '', /Did you mean status\?/);
+  await says('HGETALL m', 2, '', /Did you mean map list\?/);
 });
 
 commands('if the default address does not answer, another is suggested', () => {

@@ -1,5 +1,4 @@
-/** `coterie get`, `put`, `delete` and `scan`. */
-import { fstatSync } from 'node:fs';
+/** `coterie get` and `put`, and what the other data commands share with them. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { textOfFile } from '../../adapters/text-file.ts';
@@ -8,30 +7,26 @@ import { CoterieError } from '../../client/index.ts';
 import type { Applied, Client, ConnectOptions, Values } from '../../client/index.ts';
 import { NODE_PLATFORM } from '../../client/transport/node-platform.ts';
 import { unmaskedSockets } from '../../client/transport/node-socket.ts';
-import { KEY_BYTES_MAX, keyOfBytes, showKey } from '../../core/base/ids.ts';
+import { KEY_BYTES_MAX } from '../../core/base/ids.ts';
 import { parseClientAddress } from '../../core/input/addresses.ts';
 import { parseChoice, parseList } from '../../core/input/words.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
-import { durationIn } from '../shared/flag-values.ts';
+import { durationIn, timeToLive } from '../shared/flag-values.ts';
 import {
-  checkHasGroups,
   inDatabase,
   keyFrom,
   keyOrRowFrom,
   keyPrintedAs,
   keyText,
-  withDatabase,
-  withKey,
   withKeyOrRow,
 } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { expiryText } from '../shared/expiry-text.ts';
-import { Progress } from '../shared/progress.ts';
 import { note, printable, utf8Of, writeValue } from '../shared/terminal.ts';
 import { collectionAsJson, collectionAsLines, collectionOf } from './content-text.ts';
 import { refuseRedisAddress, refuseRedisPort } from './wrong-port.ts';
 
-type DataFlags = KeyFlags & {
+export type DataFlags = KeyFlags & {
   readonly url?: string;
   readonly tokenFile?: string;
   readonly json?: boolean;
@@ -49,12 +44,6 @@ type DataFlags = KeyFlags & {
   readonly ttl?: number;
   readonly file?: string;
   readonly raw?: boolean;
-};
-
-type ScanFlags = DataFlags & {
-  readonly partition?: number;
-  readonly limit?: number;
-  readonly groups?: boolean;
 };
 
 const DEFAULT_URL = 'ws://127.0.0.1:7400';
@@ -82,11 +71,7 @@ export const addDataCommands = (program: Command): void => {
       'write a value; without --context or --lww it is kept beside existing values, as a sibling, unless the key is strong',
     )
     .option('--file <file>', 'take the value from this file, byte for byte; - is stdin')
-    .option(
-      '--ttl <duration>',
-      'expire the value after this time: 30m, 2h, or ms',
-      durationIn('ms'),
-    )
+    .option('--ttl <duration>', 'expire the value after this time: 30m, 2h, or ms', timeToLive)
     .option('--if-absent', 'write only if the key has no value')
     .action(async (text: string, argument: string | undefined, flags: DataFlags) => {
       const key = keyOrRowFrom(text, flags);
@@ -95,34 +80,6 @@ export const addDataCommands = (program: Command): void => {
       await withClient(flags, (client) => write(flags, client.put(key, value, putOptions(flags))));
       if (argument === '-') note('the value "-" was stored as it is; --file - reads stdin');
     });
-
-  withConnection(writeOptions(program.command('delete').argument('<key>')), 'delete cart:alice')
-    .alias('del')
-    .description(
-      'delete the current values of a key, or with --context those that an earlier get returned',
-    )
-    .action(async (text: string, flags: DataFlags) => {
-      const key = keyOrRowFrom(text, flags);
-      await withClient(flags, async (client) => {
-        await write(flags, client.delete(key, putOptions(flags)));
-        if (await isGroup(client, text, flags)) {
-          note(`${text} is a group, and its rows stay: delete --sort deletes one`);
-        }
-      });
-      if (keyPrintedAs(text, flags) !== undefined) note(takenAsTyped(text));
-    });
-
-  withConnection(
-    withKey(withDatabase(program.command('scan'))).argument('[prefix]'),
-    'scan cart: --json',
-  )
-    .description('print the keys, in no order; with a prefix only those that begin with it')
-    .option('--groups', 'print the groups that have rows, not the plain keys')
-    .option('--partition <p>', 'only this partition', integer)
-    .option('--limit <n>', 'stop after this many', integer)
-    .action((prefix: string | undefined, flags: ScanFlags) =>
-      withClient(flags, (client) => scan(client, prefix, flags)),
-    );
 };
 
 /** Adds the flags of a command that connects to a node, and examples, which omit the program. */
@@ -221,7 +178,7 @@ export const scopeOption = (): Option =>
     return scope;
   });
 
-const writeOptions = (command: Command): Command =>
+export const writeOptions = (command: Command): Command =>
   withKeyOrRow(command)
     .option('--w <w>', 'replicas that must acknowledge the write', integer)
     .option('--dw <dw>', 'replicas that must have the write on disk', integer)
@@ -237,7 +194,7 @@ const writeOptions = (command: Command): Command =>
       'replace the values that an earlier get --json returned with this context',
     );
 
-const putOptions = ({
+export const putOptions = ({
   w,
   dw,
   strict,
@@ -259,7 +216,7 @@ const contextFrom = (text: string): Uint8Array => {
   throw usage(`--context: expected the context that get --json prints, found ${text}`);
 };
 
-const takenAsTyped = (text: string): string =>
+export const takenAsTyped = (text: string): string =>
   `${text} was taken as typed; for the key that scan prints like this, add --escaped`;
 
 /** Reads the key as typed. If that holds nothing, the key that `scan` prints like it answers. */
@@ -323,7 +280,7 @@ const get = async (client: Client, text: string, flags: DataFlags): Promise<void
 };
 
 /** The answer only decides on a hint, so a failure counts as no. */
-const isGroup = async (client: Client, text: string, flags: KeyFlags): Promise<boolean> => {
+export const isGroup = async (client: Client, text: string, flags: KeyFlags): Promise<boolean> => {
   if (flags.sort !== undefined || flags.db) return false;
   try {
     const rows = client.range(keyFrom(text, flags), { limit: 1, timeoutMs: 1000 });
@@ -369,44 +326,7 @@ export const printRead = (
   if (read.state !== 'found') throw new CommandFailure(`${key}: ${read.state}`, EXIT.notFound);
 };
 
-/** One line per key: its printable form, or a JSON object. */
-const scan = async (client: Client, typed: string | undefined, flags: ScanFlags): Promise<void> => {
-  const { partition, limit = Infinity, json, groups, db: database } = flags;
-  if (groups === true) checkHasGroups(flags);
-  if (limit < 0) throw usage(`--limit is at least 0, found ${limit}`);
-  const prefix = typed === undefined ? undefined : keyFrom(typed, flags);
-  let isEmpty = true;
-  let left = limit;
-  const count = partition === undefined ? (await client.ring()).partitions : 1;
-  // In a pipe, the line would run into what the next program prints.
-  const isShown = process.stderr.isTTY && !fstatSync(process.stdout.fd).isFIFO();
-  const progress = new Progress('partitions', count, isShown);
-  try {
-    for (let each = 0; each < count && left > 0; each++) {
-      for await (const key of client.scan({
-        prefix,
-        groups,
-        database,
-        partition: partition ?? each,
-      })) {
-        progress.clear();
-        isEmpty = false;
-        const text = utf8Of(key);
-        if (json !== true) process.stdout.write(`${showKey(keyOfBytes(key))}\n`);
-        else print(text === undefined ? { key: base64(key), encoding: 'base64' } : { key: text });
-        if (--left === 0) return;
-      }
-      progress.step();
-    }
-  } finally {
-    progress.clear();
-  }
-  if (isEmpty && typed?.includes('*') === true) {
-    note(`no key begins with ${typed}: a prefix is not a pattern, so leave out the *`);
-  }
-};
-
-const write = async (flags: DataFlags, applying: Promise<Applied>): Promise<void> => {
+export const write = async (flags: DataFlags, applying: Promise<Applied>): Promise<void> => {
   const { outcome, acks, durable, context, version } = await applying;
   if (flags.json === true) print({ outcome, acks, durable, context: base64(context), version });
   else

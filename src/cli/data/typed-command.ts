@@ -4,7 +4,7 @@ import { wrongType } from '../../client/calls/values.ts';
 import { bytes } from '../../client/index.ts';
 import type { Client, Codec, HandleOptions, KeyInput } from '../../client/index.ts';
 import { integer, usage } from '../shared/exit.ts';
-import { durationIn } from '../shared/flag-values.ts';
+import { timeToLive } from '../shared/flag-values.ts';
 import { keyFrom, keyOrRowFrom, withKeyOrRow } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { utf8Of, writeValue } from '../shared/terminal.ts';
@@ -34,7 +34,7 @@ export const changing = (command: Command, ...examples: readonly string[]): Comm
     .option(
       '--ttl <duration>',
       'expire the key after this time, unless it has an expiry: 30m, 2h, or ms',
-      durationIn('ms'),
+      timeToLive,
     )
     .option('--renew', 'start the time of --ttl anew');
 

@@ -5,6 +5,7 @@ import type { Command } from 'commander';
 import { userPath } from '../../adapters/user-path.ts';
 import { ambiguityIn, parseDuration } from '../../core/input/quantities.ts';
 import { parseChoice } from '../../core/input/words.ts';
+import { note } from './terminal.ts';
 
 const BARE_MS = { ms: 1, seconds: 1000, minutes: 60_000 } as const;
 
@@ -20,10 +21,21 @@ export const durationIn =
     );
   };
 
+/** Only 0 and a duration with a unit mean the same whatever the default unit is. */
+const lacksUnit = (text: string): boolean =>
+  parseDuration(text) !== parseDuration(text, BARE_MS.seconds);
+
+/** A `--ttl` in ms. It warns of a bare number, which users of Redis mean as seconds. */
+export const timeToLive = (text: string): number => {
+  const ms = durationIn('ms')(text);
+  if (lacksUnit(text))
+    note(`--ttl ${text} means ${ms} milliseconds: write ${ms}s for seconds, or ${ms}ms`);
+  return ms;
+};
+
 const msWithUnit = (text: string): number => {
   const ms = parseDuration(text);
-  // Only 0 and a duration with a unit mean the same whatever the default unit is.
-  if (ms !== undefined && ms === parseDuration(text, BARE_MS.seconds)) return ms;
+  if (ms !== undefined && !lacksUnit(text)) return ms;
   throw new InvalidArgumentError(
     'expected a duration with a unit, such as 500ms, 60s, 10m, 2h or 1d, ' +
       `found ${JSON.stringify(text)}${ambiguityIn(text, 'ms')}`,
