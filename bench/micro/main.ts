@@ -9,8 +9,9 @@ import { BACKGROUND_CASES } from './background.ts';
 import { samplesOf } from './case.ts';
 import { PURE_CASES } from './cases.ts';
 import { COORDINATOR_CASES } from './coordinators.ts';
+import { timeReference } from './reference.ts';
 import { STORAGE_CASES } from './storage.ts';
-import { timingOf, verdictOf } from './timings.ts';
+import { driftOf, timingOf, verdictOf } from './timings.ts';
 import type { Timing } from './timings.ts';
 
 type Flags = {
@@ -67,24 +68,39 @@ const timings: Timing[] = [];
 const showProgress = (text: string): void => {
   if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${text}`);
 };
+const referenceMs = time / 5;
+const references = [await timeReference(referenceMs)];
 for (const each of cases) {
   showProgress(`${timings.length + 1} of ${cases.length}: ${each.name}`);
-  timings.push(timingOf(each.name, await samplesOf(each, time)));
+  const timing = timingOf(each.name, await samplesOf(each, time));
+  references.push(await timeReference(referenceMs));
+  timings.push({ ...timing, referenceNs: references.slice(-2) });
 }
 showProgress('');
 
+const percent = (share: number): string => `${Math.round(100 * share)} %`;
+
 const rowOf = (now: Timing): readonly string[] => {
-  const row = [now.name, shown(now.medianNs), `${Math.round((100 * now.madNs) / now.medianNs)} %`];
+  const row = [now.name, shown(now.medianNs), percent(now.madNs / now.medianNs)];
   if (earlier === undefined) return row;
   const before = earlier.find(({ name }) => name === now.name);
   const change = before
-    ? [shown(before.medianNs), (now.medianNs / before.medianNs).toFixed(2)]
-    : ['', ''];
+    ? [
+        shown(before.medianNs),
+        (now.medianNs / before.medianNs).toFixed(2),
+        percent(driftOf(before, now)),
+      ]
+    : ['', '', ''];
   return [...row, ...change, verdictOf(before, now)];
 };
 
 const { commit, machine, node } = settingNow();
-const heading = ['Case', 'Median', '±', ...(earlier ? ['Before', 'Ratio', 'Verdict'] : [])];
+const heading = [
+  'Case',
+  'Median',
+  '±',
+  ...(earlier ? ['Before', 'Ratio', 'Host drift', 'Verdict'] : []),
+];
 console.log(`commit ${commit}, ${machine}, Node ${node}\n`);
 console.log(markdownTable(heading, timings.map(rowOf)));
 if (json !== undefined) orExit('--json', () => writeJson(json, { timings }));

@@ -26,6 +26,8 @@ micro('every case runs and passes its own check, and the manual has those of --b
   const all = bench('--json', file);
   assert.equal(all.status, 0, all.stderr);
   assert.ok(namesIn(all.stdout).length >= 48);
+  const { timings } = JSON.parse(readFileSync(file, 'utf8'));
+  assert.ok(timings.every(({ referenceNs: [before, after] }) => before > 0 && after > 0));
   const { stdout } = bench('--brief', '--compare', file);
   assert.match(stdout, /\| (same|faster|slower|too noisy) +\|$/m);
   const section = readFileSync(MANUAL, 'utf8').split('## Small parts')[1].split('\n## ')[0];
@@ -75,6 +77,19 @@ micro('a verdict is given only where the samples can tell', () => {
     [around(100, 0), around(200, 0, 3), 'too noisy'],
   ]) {
     assert.equal(verdictOf(before, now), verdict, JSON.stringify([before, now]));
+  }
+});
+
+micro('a host whose speed has drifted gives no verdict', () => {
+  const before = { ...around(100, 1), referenceNs: [50, 50] };
+  for (const [ns, referenceNs, verdict] of [
+    [130, [51, 50], 'slower'],
+    [130, [65, 65], 'too noisy'],
+    [130, [50, 65], 'too noisy'],
+    [100, [40, 40], 'too noisy'],
+    [113, [54, 54], 'too noisy'],
+  ]) {
+    assert.equal(verdictOf(before, { ...around(ns, 1), referenceNs }), verdict, `${referenceNs}`);
   }
 });
 
