@@ -273,14 +273,17 @@ const intrusion = (
   const bearer = bearerOf(request);
   if (bearer !== undefined && admits?.(bearer, path ?? '') === true) return undefined;
   const name = cookieName(request);
-  const cookie = new RegExp(`(?:^|; )${name}=([^;]+)`).exec(request.headers.cookie ?? '')?.[1];
-  if (same(bearer, token) || same(cookie, token)) return undefined;
+  // Nodes behind one proxy share the name, so a browser may send several such cookies.
+  const cookies = (request.headers.cookie ?? '').split('; ');
+  if (same(bearer, token) || cookies.some((each) => same(each, `${name}=${token}`)))
+    return undefined;
   if (path !== undefined && same(query.get('token') ?? undefined, token)) {
-    const cookieText = `${name}=${token}; HttpOnly; SameSite=Strict; Path=/`;
+    // A proxy may serve this port under a path. A cookie without `Path` and a relative redirect stay there.
+    const cookieText = `${name}=${token}; HttpOnly; SameSite=Strict`;
     return {
       status: 303,
       reason: 'welcome',
-      headers: { location: path, 'set-cookie': cookieText },
+      headers: { location: `.${path.slice(path.lastIndexOf('/'))}`, 'set-cookie': cookieText },
     };
   }
   return { status: 403, reason: 'expected the token of this start; see the log of the node' };

@@ -1,6 +1,6 @@
 /** Routes for the files of a folder, read and compressed once. */
 import { readFileSync, readdirSync } from 'node:fs';
-import { extname, join } from 'node:path';
+import { basename, extname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import type { AdminRoute } from '../ports/admin.ts';
 
@@ -18,13 +18,20 @@ export const staticRoutes = (dir: string, prefix: string): ReadonlyMap<string, A
   for (const name of filesOf(dir)) {
     const type = TYPES[extname(name)];
     if (type === undefined) continue;
-    const body = new Uint8Array(readFileSync(join(dir, name)));
-    const reply = { status: 200, type, body, gzipped: gzipSync(body) };
-    const route: AdminRoute = { access: 'token', serve: () => reply };
-    routes.set(`${prefix}/${name}`, route);
-    if (name === 'index.html') for (const path of [prefix, `${prefix}/`]) routes.set(path, route);
+    const text = readFileSync(join(dir, name), 'utf8');
+    routes.set(`${prefix}/${name}`, fileRoute(type, text));
+    if (name !== 'index.html') continue;
+    routes.set(`${prefix}/`, fileRoute(type, text));
+    // Without the slash, a browser resolves the page's relative addresses one folder higher.
+    routes.set(prefix, fileRoute(type, text.replaceAll('="./', `="./${basename(prefix)}/`)));
   }
   return routes;
+};
+
+const fileRoute = (type: string, text: string): AdminRoute => {
+  const body = new TextEncoder().encode(text);
+  const reply = { status: 200, type, body, gzipped: gzipSync(body) };
+  return { access: 'token', serve: () => reply };
 };
 
 const filesOf = (dir: string): readonly string[] => {

@@ -57,7 +57,7 @@ export const openAdmin = async (
     routes: {
       pages: new Map([
         ...pages,
-        ['/', redirectTo('/inspector')],
+        ['/', redirectTo('./inspector')],
         ...watchRoutes(node, credentials),
       ]),
       sockets: viewers.sockets,
@@ -138,7 +138,7 @@ export const serveRecording = async (
     routes: {
       pages: new Map([
         ...pages,
-        ['/', redirectTo('/inspector?recording')],
+        ['/', redirectTo('./inspector?recording')],
         ['/inspector/recording.json', route],
       ]),
       sockets: new Map(),

@@ -220,12 +220,14 @@ admin('asks for the token everywhere but on open routes, and trades it for a coo
     assert.equal((await ask(port, '/page', { headers: { authorization } })).status, 200);
     const welcome = await ask(port, '/page?token=s3cret');
     assert.equal(welcome.status, 303);
-    assert.equal(welcome.headers.location, '/page');
+    assert.equal(welcome.headers.location, './page');
     const given = String(welcome.headers['set-cookie']);
-    assert.match(given, /HttpOnly; SameSite=Strict/);
+    assert.match(given, /HttpOnly; SameSite=Strict$/);
     const cookie = given.split(';')[0]!;
     assert.equal((await ask(port, '/page', { headers: { cookie } })).status, 200);
     assert.equal(await upgrade(port, '/feed', { cookie }), 101);
+    assert.equal(await upgrade(port, '/feed', { cookie: `${cookie}x` }), 403);
+    assert.equal(await upgrade(port, '/feed', { cookie: `${cookie}x; ${cookie}` }), 101);
   }),
 );
 

@@ -36,7 +36,10 @@ export const addInspectCommand = (program: Command): void => {
       '--stately <url>',
       "send a node's actors and requests to this relay of @statelyai/inspect",
     )
-    .option('--admin <url>', `the admin port of that node (default: ${DEFAULT_ADMIN})`)
+    .option(
+      '--admin <url>',
+      `the admin port of that node, or its URL behind a proxy (default: ${DEFAULT_ADMIN})`,
+    )
     .option(
       '--sample <count>',
       'send one in so many requests; 0: none (default: 100, or 1 if the node has --allow-faults)',

@@ -84,7 +84,7 @@ const passEvents = (bridge: Bridge, connected: () => void, stop: AbortSignal): P
     const silence = setTimeout(() => endAtNode('it sends nothing'), SILENCE_MS_MAX);
     const relay = dialText(bridge.relay.href, {
       opened: () => {
-        const feed = new URL('/inspector/stately', admin).href;
+        const feed = feedUrlOf(admin);
         node = dialText(feed, { opened: chooseRate, received: pass, closed: endAtNode }, token);
       },
       received: () => introductions.countForeign(),
@@ -92,6 +92,15 @@ const passEvents = (bridge: Bridge, connected: () => void, stop: AbortSignal): P
     });
     stop.addEventListener('abort', onStop);
   });
+
+/** `admin` is the address of the port or of the inspector, and may begin with a proxy's path. */
+const feedUrlOf = (admin: URL): string => {
+  const url = new URL(admin);
+  const root = url.pathname.replace(/(?:\/inspector(?:\/stately|\/index\.html)?)?\/*$/, '');
+  url.pathname = `${root}/inspector/stately`;
+  url.search = '';
+  return url.href;
+};
 
 const adviceOn = (reason: string): string =>
   reason.endsWith(' 403')

@@ -33,6 +33,7 @@ import {
   recording,
   sampleEvery,
   selectedCause,
+  urlOf,
   welcome,
 } from './store.ts';
 
@@ -76,7 +77,7 @@ const Page = () => {
 const Bar = () => (
   <header class="top">
     <h1>
-      <img src="/inspector/icon.svg" alt="" width="22" height="22" />
+      <img src={urlOf('icon.svg')} alt="" width="22" height="22" />
       coterie
     </h1>
     <nav aria-label="views">
@@ -212,7 +213,7 @@ const begin = (opened: Recording): void => {
 /** `coterie inspect` serves a recording beside the page. */
 const fetchRecording = async (): Promise<void> => {
   try {
-    const response = await fetch('/inspector/recording.json');
+    const response = await fetch(urlOf('recording.json'));
     begin((await response.json()) as Recording);
   } catch (error) {
     trouble.value = `the recording cannot be opened: ${(error as Error).message}`;

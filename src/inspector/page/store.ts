@@ -117,19 +117,25 @@ const told = new Map<string, NodeSeen>();
 let gaugesChanged = false;
 const waiting = new Map<number, (tell: Tell) => void>();
 
+/** An address beside the page's script, under whatever path a proxy serves that. */
+export const urlOf = (name: string): string => new URL(name, import.meta.url).href;
+
+/** Another path of this origin may lead to another cluster, which must not be sent the token. */
+const TOKEN_ITEM = `coterie.token ${urlOf('.')}`;
+
 /** The token is kept for this tab only. A cookie would be sent to every port of this host. */
-export const savedToken = (): string => sessionStorage.getItem('coterie.token') ?? '';
+export const savedToken = (): string => sessionStorage.getItem(TOKEN_ITEM) ?? '';
 
 /** Loads the page again, since the records that it holds have no keys. */
 export const signIn = (token: string): void => {
-  sessionStorage.setItem('coterie.token', token);
+  sessionStorage.setItem(TOKEN_ITEM, token);
   location.reload();
 };
 
 export const connect = (): void => {
   const token = hexOf(new TextEncoder().encode(savedToken()));
   const protocols = token === '' ? [] : [`bearer.${token}`];
-  const ws = new WebSocket(`${location.origin.replace('http', 'ws')}/inspector/feed`, protocols);
+  const ws = new WebSocket(urlOf('feed').replace('http', 'ws'), protocols);
   socket = ws;
   ws.onopen = () => send({ type: 'watch', sampleEvery: sampleEvery.value });
   ws.onmessage = ({ data }) => hear(JSON.parse(String(data)) as FeedMessage);
