@@ -41,6 +41,7 @@ export type StatelyEvent = Base &
       }
     | {
         readonly type: '@xstate.event';
+        /** The session of the sending actor. Events from other nodes and from ports have none. */
         readonly sourceId: string | undefined;
         readonly event: { readonly type: string };
       }
@@ -140,7 +141,7 @@ const statelyTranslator = (): ((record: InspectionRecord) => readonly StatelyEve
   /** The last event that each actor received, which its next snapshot has to name. */
   const last = new Map<string, string>();
   return (record) => {
-    const { type, node, actor, what, facts, state, seq, atMs, peer } = record;
+    const { type, node, actor, what, facts, state, seq, atMs, sender } = record;
     if (type === 'log' || actor === 'replica' || actor === 'router') return [];
     const sessionId = `${node}:${actor}`;
     const base: Base = {
@@ -162,7 +163,7 @@ const statelyTranslator = (): ((record: InspectionRecord) => readonly StatelyEve
           {
             ...base,
             type: '@xstate.event',
-            sourceId: typeof facts?.['node'] === 'string' ? facts['node'] : peer,
+            sourceId: last.has(`${node}:${sender}`) ? `${node}:${sender}` : undefined,
             event: { ...facts, type: what },
           },
         ];

@@ -18,6 +18,7 @@ import { asideText } from '../core/ring/aside.ts';
 import type { Book } from '../core/ring/gossip.ts';
 import type { PeerSigns } from '../core/ring/suspicion.ts';
 import type { Node } from '../node/node.ts';
+import type { Status } from '../wire/status.ts';
 import type { ActorSummary } from './data/records.ts';
 
 export type SummarySources = {
@@ -41,7 +42,7 @@ const failureDetector = (
   { signs, table, judgedAtMs }: FailureDetectorContext,
   { nowMs }: SummarySources,
 ): ActorSummary => ({
-  sentences: signs.length === 0 ? ['This node has no peers.'] : [],
+  sentences: [signs.length === 0 ? 'This node has no peers.' : verdictsText(table)],
   table: {
     columns: ['peer', 'verdict', 'for', 'signs'],
     rows: signs.map((each) => [
@@ -52,6 +53,11 @@ const failureDetector = (
     ]),
   },
 });
+
+const verdictsText = (table: FailureDetectorContext['table']): string =>
+  [...table]
+    .flatMap(([peer, health]) => (health === 'healthy' ? [] : `${peer} is ${health}.`))
+    .join(' ') || 'All peers are healthy.';
 
 /** A peer in use nearly always owes an answer for a moment. */
 const SILENCE_SHOWN_MS = 100;
@@ -75,16 +81,16 @@ const handoff = ({ batch, passedOver }: HandoffContext, { node }: SummarySources
       ? 'the next batch is not due yet'
       : `${batch.target} gets its batch first`;
   };
-  const rows = node
-    .hintGauges()
-    .map(({ target, count, oldestMs }) => [
-      target,
-      String(count),
-      ageText(oldestMs),
-      whyFor(target),
-    ]);
+  const gauges = node.hintGauges();
+  const total = gauges.reduce((sum, { count }) => sum + count, 0);
+  const rows = gauges.map(({ target, count, oldestMs }) => [
+    target,
+    String(count),
+    ageText(oldestMs),
+    whyFor(target),
+  ]);
   return {
-    sentences: rows.length === 0 ? ['No hints wait here.'] : [],
+    sentences: [total === 0 ? 'No hints wait here.' : `This node keeps ${counted(total, 'hint')}.`],
     table: { columns: ['for node', 'hints', 'oldest', 'why they wait'], rows },
   };
 };
@@ -93,7 +99,7 @@ const antiEntropy = (
   { standings, lastExchanges }: AntiEntropyContext,
   { node, contextOf, nowMs }: SummarySources,
 ): ActorSummary => {
-  const { behind = [], repair } = node.status();
+  const { behind = [], repair, nodes, node: self } = node.status();
   const underWay = ['catchUp', 'exchange']
     .flatMap((child) => (contextOf(child) as ExchangeContext | undefined) ?? [])
     .map((exchange) => {
@@ -104,16 +110,20 @@ const antiEntropy = (
           : `walks the trees, with ${counted(progress.left, 'partition')} left: ${outcomeText(outcomeOf(exchange))}`;
       return `A ${purpose} exchange with ${peer} ${step}.`;
     });
+  const missing = nodes
+    .filter(({ id, state }) => id !== self && state !== 'removed' && state !== 'left')
+    .flatMap(missedText);
   const lagging = behind.map(
     ({ node: id, sources, forMs }) =>
       `${id} has been behind for ${ageText(forMs)}: it has yet to compare with ${sources.join(', ') || 'its co-owners'}.`,
   );
+  const troubles = [...missing, ...lagging];
   const rows = [...standings].map(([peer, standing]) => {
     const last = lastExchanges.get(peer);
     const { pulled = 0, pushed = 0 } = repair.find((each) => each.peer === peer) ?? {};
     return [
       peer,
-      standingText(standing),
+      standingText(self, peer, standing, node.ringView.healthOf(peer) === 'down'),
       last === undefined
         ? 'none yet'
         : `${last.purpose}, ${ageText(nowMs - last.endedAtMs)} ago: ${outcomeText(last)}`,
@@ -122,17 +132,30 @@ const antiEntropy = (
   });
   return {
     sentences: [
+      ...(troubles.length > 0 ? troubles : ['No node is known to be behind.']),
       ...(underWay.length > 0 ? underWay : ['No exchange is under way.']),
-      ...(lagging.length > 0 ? lagging : ['No node is known to be behind.']),
     ],
-    table: { columns: ['co-owner', 'this node', 'last exchange', 'records repaired in all'], rows },
+    table: { columns: ['co-owner', 'state', 'last exchange', 'records repaired in all'], rows },
   };
 };
 
-const standingText = ({ shared, open, streaming }: Standing): string => {
-  if (open.length === 0) return 'has caught up';
+/** A node that is down cannot report that it is behind. */
+const missedText = ({ id, health, hints }: Status['nodes'][number]): readonly string[] => {
+  const kept = hints === 0 ? '' : `: this node keeps ${counted(hints, 'hint')} for it`;
+  if (health === 'down') return [`${id} is down, and must catch up when it is back${kept}.`];
+  return hints === 0 ? [] : [`${id} may lack writes${kept}.`];
+};
+
+/** A standing tells what this node has of the peer's writes, and nothing of the other direction. */
+const standingText = (
+  self: string,
+  peer: NodeId,
+  { shared, open, streaming }: Standing,
+  isDown: boolean,
+): string => {
+  if (open.length === 0) return isDown ? 'down' : `${self} has caught up with ${peer}`;
   const byStream = streaming.length === 0 ? '' : `, and takes ${streaming.length} by stream`;
-  return `has yet to compare ${open.length} of ${counted(shared.length, 'partition')}${byStream}`;
+  return `${isDown ? 'down; ' : ''}${self} has yet to compare ${open.length} of ${counted(shared.length, 'partition')}${byStream}`;
 };
 
 const outcomeText = (outcome: ExchangeOutcome): string => {
@@ -154,15 +177,16 @@ const NEXT_COMMIT: Readonly<Record<Waiting, string>> = {
 };
 
 const sizeText = ({ changes, bytes }: BufferSize): string =>
-  `${counted(changes, 'change')} of ${counted(bytes, 'byte')}`;
+  counted(changes, 'change') + (bytes === 0 ? '' : ` of ${counted(bytes, 'byte')}`);
 
 const writeBuffer = ({ ports }: WriteBufferInput, { nowMs }: SummarySources): ActorSummary => {
   const { buffered, committingMs, lastCommit: last } = ports.report();
-  const waiting = buffered.changes === 0 ? 'nothing' : sizeText(buffered);
+  const waiting =
+    buffered.changes === 0 ? 'All writes are on disk' : `Not on disk yet: ${sizeText(buffered)}`;
   const underWay = committingMs === undefined ? '' : ` A commit began ${msText(committingMs)} ago.`;
   return {
     sentences: [
-      `Not on disk yet: ${waiting}.${underWay}${NEXT_COMMIT[ports.waiting()]}`,
+      `${waiting}.${underWay}${NEXT_COMMIT[ports.waiting()]}`,
       last === undefined
         ? 'No commit has ended yet.'
         : `The last commit wrote ${sizeText(last)} in ${msText(last.tookMs)}, ${ageText(nowMs - last.endedAtMs)} ago.`,
@@ -180,11 +204,18 @@ const membership = (
       : `Gossip last brought news ${ageText(nowMs - lastNews.atMs)} ago, from ${lastNews.from}: ${newsText(lastNews.added)}.`,
   ],
   table: {
-    columns: ['member', 'site', 'zone', 'address', 'incarnation'],
+    columns: ['member', 'health', 'site', 'zone', 'address', 'incarnation'],
     rows: node.ringView.members().map(({ id, zone }) => {
       const { address = '', incarnation = '' } =
         book.announcements.find((each) => each.node === id) ?? {};
-      return [id, node.ringView.siteNameOf(id) ?? '', zone, address, String(incarnation)];
+      return [
+        id,
+        node.ringView.healthOf(id),
+        node.ringView.siteNameOf(id) ?? '',
+        zone,
+        address,
+        String(incarnation),
+      ];
     }),
   },
 });

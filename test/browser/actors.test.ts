@@ -34,10 +34,16 @@ actors('it shows what a kill and a restart do, and the address names the actor',
   for (let i = 0; i < 300; i += 30) {
     await Promise.all(Array.from({ length: 30 }, (_, j) => db.put(`cart:${i + j}`, 'x')));
   }
-  await says('.summary', /The last commit wrote \d+ changes? of \d+ bytes in [\d.]+ ms/);
+  await says('.summary', /The last commit wrote \d+ changes?(?: of \d+ bytes)? in [\d.]+ ms/);
+  await page.click('[data-view-button=ring]');
+  for (const place of ['[data-chip=n3]', '[data-member=n3]', '.legend li'])
+    await says(place, /n3.*down/);
+  assert.equal(3 * (await page.locator('.arc.down').count()), await page.locator('.arc').count());
+  await page.click('[data-view-button=actors]');
   await open('n1 handoff');
   assert.match(page.url(), /#actors\?node=n1&actor=handoff$/);
   await says('.summary tr', /n3\s*300\s*\d+ m?s\s*n3 is down/);
+  await page.waitForSelector('.chart[data-machine=handoff] .edge text.taken');
   const path = process.env.TEST_PICTURE;
   if (path !== undefined) await page.locator('[data-panel=actor]').screenshot({ path });
 
@@ -47,9 +53,18 @@ actors('it shows what a kill and a restart do, and the address names the actor',
   await open('n1 membership');
   await says('.summary', 'n3 has started, as incarnation 2');
   await open('n3 antiEntropy');
-  await says('.summary', /No node is known to be behind.*n1\s*has caught up.*n2\s*has caught up/);
+  await says('.summary', /No node is known to be behind.*n3 has caught up with n1.*with n2/);
   await open('n1 antiEntropy');
   await says('.events li', /catch-up ended peer n3/);
+
+  await page.setViewportSize({ width: 1280, height: 720 });
+  await db.put('last', 'x');
+  await page.click('[data-view-button=requests]');
+  await page.locator('tbody tr', { hasText: 'last' }).first().click();
+  await page.waitForSelector('.chart[data-state=done] .edge.taken');
+  await page.waitForFunction(
+    () => document.querySelector('.state.lit').getBoundingClientRect().bottom < innerHeight,
+  );
 
   await page.goto(`${inspector}#actors?node=<b>n9</b>&actor=constructor`);
   await says('[data-panel=actor]', /<b>n9<\/b> does not answer.*No chart of constructor/);

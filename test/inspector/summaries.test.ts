@@ -42,9 +42,15 @@ const outage = (writes, hintsMax, lookedAt = false) => {
 summaries('hints wait for a node that is down, and go when gossip has told of its start', () => {
   const { world, text, says, restart } = outage(20, 100);
   world.clock.advance(8000);
-  assert.match(text('n1', 'failureDetector'), /^n2 \| healthy \| 13 s .*\nn3 \| down \| 10 s /);
-  assert.match(text('n1', 'handoff'), /^n3 \| 20 \| \d+ s \| n3 is down$/);
-  assert.match(text('n1', 'writeBuffer'), /nothing\.\nThe last commit wrote \d+ changes? of/);
+  assert.match(
+    text('n1', 'failureDetector'),
+    /^n3 is down\.\nn2 \| healthy \| 13 s .*\nn3 \| down \| 10 s /,
+  );
+  assert.match(text('n1', 'handoff'), /keeps 20 hints\.\nn3 \| 20 \| \d+ s \| n3 is down$/);
+  assert.match(text('n1', 'writeBuffer'), /are on disk\.\nThe last commit wrote \d+ change/);
+  assert.match(text('n1', 'antiEntropy'), /^n3 is down, .* 20 hints for it\.\n[^]*\nn3 \| down \|/);
+  assert.doesNotMatch(text('n1', 'antiEntropy'), /No node is known|caught up with n3/);
+  assert.match(text('n1', 'membership'), /\nn3 \| down /);
   restart();
   says('n1', 'handoff', /n3 has yet to confirm a batch of 20/);
   says('n1', 'handoff', /^No hints wait here\.$/);
@@ -58,7 +64,7 @@ summaries('a few writes without hints are repaired by a walk', () => {
   says('n3', 'antiEntropy', /n3 has been behind for .*: it has yet to compare with n1, n2/);
   says('n3', 'antiEntropy', /A catch-up exchange with n\d walks the trees/);
   says('n3', 'antiEntropy', /differed, 3 records repaired by the walk \| 3 taken, 0 given/);
-  says('n3', 'antiEntropy', /No node is known to be behind\.\nn1 \| has caught up/);
+  says('n3', 'antiEntropy', /No node is known to be behind\.\n.*\nn1 \| n3 has caught up with n1/);
 });
 
 summaries('many are left to streams', () => {

@@ -109,6 +109,10 @@ stately('requests appear at the chosen rate, and a late viewer gets every defini
     }
   }
   assert.ok(early.length > 400);
+  const sessions = new Set(introduced(early).map(({ sessionId }) => sessionId));
+  const sources = new Set(early.flatMap(({ sourceId }) => sourceId ?? []));
+  assert.ok(sources.has('n1:failureDetector'));
+  for (const source of sources) assert.ok(sessions.has(source), `${source} is no actor`);
 });
 
 stately('without a token no key is sent', async () => {

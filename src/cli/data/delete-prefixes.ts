@@ -60,13 +60,16 @@ export const deletePrefixes = (typed: readonly string[], flags: DeleteFlags): Pr
 const count = async (job: Job): Promise<Matches> => {
   const { client, flags, prefixes, partitions, isStrong } = job;
   const matches = { keys: 0, strong: 0, groups: 0 };
+  let hasGroups = !flags.db;
   const progress = new Progress('partitions counted', partitions, flags.json !== true);
   try {
     for (let partition = 0; partition < partitions; partition++) {
       for await (const name of keysUnder(client, prefixes, { partition, database: flags.db })) {
         matches[isStrong(name) ? 'strong' : 'keys'] += 1;
       }
-      if (!flags.db) matches.groups += await countGroups(job, partition);
+      const groups: number | undefined = hasGroups ? await countGroups(job, partition) : undefined;
+      hasGroups = groups !== undefined;
+      matches.groups += groups ?? 0;
       progress.step();
     }
   } finally {
@@ -75,14 +78,18 @@ const count = async (job: Job): Promise<Matches> => {
   return matches;
 };
 
-const countGroups = async ({ client, prefixes }: Job, partition: number): Promise<number> => {
+/** Undefined if the cluster has not enabled groups, which a node may take seconds to say. */
+const countGroups = async (
+  { client, prefixes }: Job,
+  partition: number,
+): Promise<number | undefined> => {
   const groups = keysUnder(client, prefixes, { partition, groups: true });
   let found = 0;
   try {
     while ((await groups.next()).done !== true) found += 1;
   } catch (error) {
-    // A cluster that has not enabled groups has none.
-    if (!(error instanceof CoterieError && 'feature' in error.details)) throw error;
+    if (error instanceof CoterieError && 'feature' in error.details) return undefined;
+    throw error;
   }
   return found;
 };

@@ -4,6 +4,7 @@ import type { ElkExtendedEdge, ElkNode } from 'elkjs/lib/elk-api.js';
 import { MACHINES } from '../data/machines.ts';
 import type { Chart, ChartEdge, ChartState } from '../data/charts.ts';
 import { ANY_STATE } from '../data/packed-charts.ts';
+import { labelOf, linesOf } from '../data/transitions.ts';
 import { inPlainWords } from '../data/words.ts';
 
 type StateNode = {
@@ -121,9 +122,6 @@ const sharedState = (root: StateNode, regions: readonly StateNode[]): StateNode 
   };
 };
 
-/** A guard gets a line of its own, which keeps the chart narrow. */
-const linesOf = (label: string): readonly string[] => label.split(/ (?=\[)/);
-
 /** Arrows between the same two states become one, with a label of several lines. */
 const merged = (edges: readonly ElkExtendedEdge[]): ElkExtendedEdge[] => {
   const byEnds = new Map<string, string[]>();
@@ -180,7 +178,7 @@ const addTransitions = (
   const told: string[] = [];
   const all = [...state.transitions.values(), state.always ?? []].flat();
   for (const { target, guard, eventType } of all) {
-    const label = inPlainWords(`${eventText(eventType)} ${guardText(guard)}`.trim());
+    const label = inPlainWords(labelOf(eventType, guard));
     const to = target?.[0];
     if (to === undefined || state.id === to.id) told.push(label + (to === undefined ? '' : ' ↻'));
     else {
@@ -189,18 +187,6 @@ const addTransitions = (
     }
   }
   inner.set(state.id, [...new Set(told)].flatMap(linesOf));
-};
-
-const eventText = (type: string): string => {
-  const timer = /^xstate\.after\.([^.]+)\./.exec(type);
-  if (timer !== null) return `after ${timer[1]}`;
-  return /^xstate\.error\./.test(type) ? 'crash' : type;
-};
-
-const guardText = (guard: unknown): string => {
-  if (guard === undefined) return '';
-  const name = typeof guard === 'string' ? guard : (guard as { readonly type?: string }).type;
-  return name === undefined ? '' : `[${name}]`;
 };
 
 const initialsOf = (state: StateNode): Set<string> => {

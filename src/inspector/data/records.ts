@@ -9,6 +9,13 @@ import type { DataRequest } from './data-messages.ts';
 /** Short values that fit into JSON; they never hold value bytes unless asked to. */
 export type Facts = { readonly [name: string]: string | number | boolean | readonly string[] };
 
+/** Its ends are paths of states. `from` is empty for a transition that all states share. */
+export type TakenTransition = {
+  readonly from: string;
+  readonly to: string;
+  readonly label: string;
+};
+
 export type InspectionRecord = {
   /** Consecutive on one node from its start; a gap means that some were dropped. */
   readonly seq: number;
@@ -24,6 +31,10 @@ export type InspectionRecord = {
   readonly actor: string;
   readonly what: string;
   readonly state?: string;
+  /** What led to `state`. Earlier releases do not record it. */
+  readonly taken?: readonly TakenTransition[];
+  /** The long-lived actor that sent the event, if XState names one. */
+  readonly sender?: string;
   readonly peer?: string;
   /** The request this belongs to, over all nodes: `node.number`. */
   readonly cause?: string;
@@ -49,6 +60,8 @@ export type StorySummary = {
 export type ActorGauge = {
   readonly actor: string;
   readonly state: string;
+  /** What led to `state`, if the actor was watched then. */
+  readonly taken?: readonly TakenTransition[];
   /** Since the node started. */
   readonly events: number;
   /** The most events that waited at once since the previous gauges; counted while watched. */

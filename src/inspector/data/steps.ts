@@ -1,5 +1,5 @@
 /** Turns the records of one request into the steps of a diagram: who did what when and where. */
-import type { Facts, InspectionRecord } from './records.ts';
+import type { Facts, InspectionRecord, TakenTransition } from './records.ts';
 import { inPlainWords } from './words.ts';
 
 export type Step = {
@@ -17,6 +17,7 @@ export type Step = {
   /** The machine this is about: `put 17`. */
   readonly actor: string;
   readonly state?: string;
+  readonly taken?: readonly TakenTransition[];
   readonly facts?: Facts;
   /** How often in a row, if more than once. */
   readonly times?: number;
@@ -163,6 +164,7 @@ export const stepsOf = (
         kind: 'state',
         label: inPlainWords(what),
         state: record.state ?? what,
+        ...(record.taken && { taken: record.taken }),
       });
     } else if (entry !== undefined && record === replies.at(-1)) {
       const label = outcomeOf(replies);

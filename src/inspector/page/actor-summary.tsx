@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { ActorSummary } from '../data/records.ts';
 import { NodeName } from './bits.tsx';
-import { ask, isSilent } from './store.ts';
+import { ask, isDown, isSilent } from './store.ts';
 
 const ASK_EVERY_MS = 500;
 
@@ -20,7 +20,12 @@ export const Summary = ({ node, actor }: { readonly node: string; readonly actor
     const timer = setInterval(refresh, ASK_EVERY_MS);
     return () => clearInterval(timer);
   }, [node, actor, isMute]);
-  if (isMute) return <p class="muted pad">{node} does not answer.</p>;
+  if (isMute)
+    return (
+      <p class="muted pad">
+        {node} {isDown(node) ? 'is down' : 'does not answer'}.
+      </p>
+    );
   if (summary === undefined) return null;
   const { sentences, table } = summary;
   return (

@@ -4,10 +4,20 @@ import { idleTicksOf } from '../data/idle-ticks.ts';
 import type { ActorGauge, InspectionRecord } from '../data/records.ts';
 import { inPlainWords } from '../data/words.ts';
 import { Summary } from './actor-summary.tsx';
-import { Empty, NodeName, Panel, clockTime, duration, factsText, moveFocus } from './bits.tsx';
+import {
+  Empty,
+  Health,
+  NodeName,
+  Panel,
+  clockTime,
+  duration,
+  factsText,
+  moveFocus,
+} from './bits.tsx';
 import { MachineChart } from './chart.tsx';
 import {
   ACTOR_RECORDS_SHOWN,
+  absenceOf,
   actorRecords,
   ask,
   happened,
@@ -71,8 +81,7 @@ export const Actors = () => {
 };
 
 const NodeActors = ({ id, picked }: { readonly id: string; readonly picked: Chosen }) => {
-  const known = nodes.value.get(id);
-  const seen = isSilent(id) ? undefined : known;
+  const seen = isSilent(id) ? undefined : nodes.value.get(id);
   const actors = [...(seen?.gauges.actors ?? [])].sort(order(id));
   const alive = Object.values(seen?.gauges.coordinators ?? {}).reduce((sum, each) => sum + each, 0);
   return (
@@ -81,11 +90,11 @@ const NodeActors = ({ id, picked }: { readonly id: string; readonly picked: Chos
         <th colSpan={COLUMNS.length}>
           <NodeName id={id} />{' '}
           <span class="muted">
-            {seen === undefined
-              ? known === undefined
-                ? 'no report yet'
-                : 'silent now'
-              : `${alive} requests in progress${coordinatorText(seen.gauges.coordinators)}`}
+            {seen === undefined ? (
+              <Health health={absenceOf(id)} />
+            ) : (
+              `${alive} requests in progress${coordinatorText(seen.gauges.coordinators)}`
+            )}
           </span>
         </th>
       </tr>
@@ -183,7 +192,9 @@ const changedText = (record: InspectionRecord, earlier: readonly InspectionRecor
 
 const ActorDetail = ({ picked }: { readonly picked: Chosen }) => {
   const { node, actor } = picked;
-  const gauge = nodes.value.get(node)?.gauges.actors.find((each) => each.actor === actor);
+  const gauge = isSilent(node)
+    ? undefined
+    : nodes.value.get(node)?.gauges.actors.find((each) => each.actor === actor);
   const all = actorRecords.get(`${node} ${actor}`) ?? [];
   const events = withoutIdleTicks(all);
   const shown = context.value;
@@ -203,12 +214,10 @@ const ActorDetail = ({ picked }: { readonly picked: Chosen }) => {
       }
       aside={<button onClick={showContext}>show its context</button>}
     >
-      <Summary key={`${node} ${actor}`} node={node} actor={actor} />
-      <MachineChart
-        machine={actor}
-        state={isSilent(node) ? undefined : gauge?.state}
-        event={all.findLast(({ type }) => type === 'event')?.what}
-      />
+      <div class="in-view">
+        <Summary key={`${node} ${actor}`} node={node} actor={actor} />
+        <MachineChart machine={actor} state={gauge?.state} taken={gauge?.taken} />
+      </div>
       {shown !== undefined && shown.of.node === node && shown.of.actor === actor ? (
         <pre class="context scroll" tabIndex={0}>
           {shown.text}

@@ -2,11 +2,11 @@
 import type { ComponentChildren } from 'preact';
 import type { Signal } from '@preact/signals';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { colourOf, recording } from './store.ts';
+import { colourOf, isDown, recording } from './store.ts';
 
 /** A node's name in its colour; colour is never the only sign. */
 export const NodeName = ({ id }: { readonly id: string }) => (
-  <span class={`node ${colourOf(id)}`}>
+  <span class={`node ${colourOf(id)} ${isDown(id) ? 'down' : ''}`}>
     <i aria-hidden="true" />
     {id}
   </span>

@@ -1,12 +1,15 @@
 /** A machine's statechart, with the states it is in lit. */
 import packed from 'charts';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Chart, ChartEdge, ChartState } from '../data/charts.ts';
 import { unpackCharts } from '../data/packed-charts.ts';
+import type { TakenTransition } from '../data/records.ts';
+import { takenLines } from '../data/transitions.ts';
 import { inPlainWords } from '../data/words.ts';
 import { Segments } from './bits.tsx';
 
 const LINE_PX = 14;
+const MARGIN_PX = 24;
 /** Even to fit, a chart is drawn no smaller than this, at which its labels can be read. */
 const SCALE_MIN = 0.85;
 const ZOOMS = ['fit', '75%', '100%', '150%'];
@@ -17,33 +20,28 @@ const charts = unpackCharts(packed);
 export const MachineChart = ({
   machine,
   state,
-  event,
+  taken = [],
 }: {
   readonly machine: string;
   readonly state: string | undefined;
-  /** The last event: its arrow is highlighted. */
-  readonly event?: string | undefined;
+  /** Their arrows are highlighted. */
+  readonly taken?: readonly TakenTransition[] | undefined;
 }) => {
   const figure = useRef<HTMLElement>(null);
   const [zoom, setZoom] = useState('fit');
   // A chart that is larger than its frame scrolls to the present state.
-  useEffect(() => {
-    const [frame, box] = [figure.current, figure.current?.querySelector('.lit')].map((each) =>
-      each?.getBoundingClientRect(),
-    );
-    if (frame && box) {
-      figure.current!.scrollBy(
-        (box.left + box.right - frame.left - frame.right) / 2,
-        (box.top + box.bottom - frame.top - frame.bottom) / 2,
-      );
-    }
+  useLayoutEffect(() => {
+    const frame = figure.current;
+    if (frame === null) return undefined;
+    const resizes = new ResizeObserver(() => showActiveState(frame, taken[0]?.to));
+    resizes.observe(frame);
+    return () => resizes.disconnect();
   }, [machine, state, zoom]);
   const chart: Chart | undefined = Object.hasOwn(charts, machine) ? charts[machine] : undefined;
   if (chart === undefined) return <p class="muted">No chart of {machine} is in this page.</p>;
   const lit = new Set((state ?? '').split(', '));
   const isLit = ({ path }: ChartState): boolean =>
     [...lit].some((each) => each === path || each.startsWith(`${path}.`));
-  const litIds = new Set(chart.states.filter(isLit).map(({ id }) => id));
   const sharedIds = new Set(chart.states.filter(({ shared }) => shared).map(({ id }) => id));
   const width = Math.max(chart.width, 240);
   return (
@@ -91,7 +89,7 @@ export const MachineChart = ({
               key={i}
               edge={edge}
               shared={sharedIds.has(edge.from)}
-              taken={litIds.has(edge.to) && mentions(edge, event)}
+              taken={takenLines(chart, edge, taken)}
             />
           ))}
         </svg>
@@ -100,8 +98,17 @@ export const MachineChart = ({
   );
 };
 
-const mentions = ({ label }: ChartEdge, event: string | undefined): boolean =>
-  event !== undefined && label !== undefined && label.includes(inPlainWords(event));
+/** Scrolls no further than it must. Of several active states, the one entered last counts. */
+const showActiveState = (figure: HTMLElement, entered: string | undefined): void => {
+  const active = [...figure.querySelectorAll<SVGElement>('.lit:not(.compound)')];
+  const state =
+    active.find(({ dataset }) => `${dataset['path']}.`.startsWith(`${entered}.`)) ?? active[0];
+  if (state === undefined) return;
+  const [frame, box] = [figure.getBoundingClientRect(), state.getBoundingClientRect()];
+  const beyond = (start: 'left' | 'top', end: 'right' | 'bottom'): number =>
+    Math.min(box[start] - frame[start] - MARGIN_PX, Math.max(0, box[end] - frame[end] + MARGIN_PX));
+  figure.scrollBy(beyond('left', 'right'), beyond('top', 'bottom'));
+};
 
 const StateBox = ({ state, lit }: { readonly state: ChartState; readonly lit: boolean }) => {
   const { x, y, width, height, name, handles, compound, initial, shared } = state;
@@ -109,6 +116,7 @@ const StateBox = ({ state, lit }: { readonly state: ChartState; readonly lit: bo
   return (
     <g
       class={`state ${lit ? 'lit' : ''} ${compound ? 'compound' : ''} ${shared ? 'shared' : ''}`}
+      data-path={state.path}
       transform={`translate(${x} ${y})`}
     >
       <rect width={width} height={height} rx="7" />
@@ -143,7 +151,7 @@ const Edge = ({
 }: {
   readonly edge: ChartEdge;
   readonly shared: boolean;
-  readonly taken: boolean;
+  readonly taken: readonly number[] | undefined;
 }) => (
   <g class={`edge ${shared ? 'shared' : ''} ${taken ? 'taken' : ''}`}>
     <polyline
@@ -153,7 +161,12 @@ const Edge = ({
     {edge.label?.split('\n').map((line, i) => (
       <>
         <rect x={edge.labelX! - 8} y={edge.labelY! + i * LINE_PX} width={16} height={LINE_PX + 1} />
-        <text x={edge.labelX} y={edge.labelY! + 11 + i * LINE_PX} text-anchor="middle">
+        <text
+          class={taken?.includes(i) ? 'taken' : ''}
+          x={edge.labelX}
+          y={edge.labelY! + 11 + i * LINE_PX}
+          text-anchor="middle"
+        >
           {line}
         </text>
       </>

@@ -106,7 +106,7 @@ const NodeRow = ({ id }: { readonly id: string }) => {
       </th>
       <td>
         <span class={`tag ${dead ? 'failed' : state === 'running' || external ? 'ok' : 'slow'}`}>
-          {external ? 'started by hand' : (state ?? 'not managed')}
+          {external ? 'started by hand' : dead ? 'down' : (state ?? 'not managed')}
         </span>
       </td>
       <td>

@@ -5,7 +5,7 @@ import { PAIRED_NODES_MAX } from '../data/records.ts';
 import type { KeyPicture } from '../data/records.ts';
 import { Empty, Health, NodeName, Panel, clockTime } from './bits.tsx';
 import { shownRing, siteOf } from './sites.tsx';
-import { ask, colourOf, isSilent, memberIds, ring, welcome } from './store.ts';
+import { ask, colourOf, isDown, isSilent, memberIds, ring, welcome } from './store.ts';
 
 type Replica = {
   readonly node: string;
@@ -103,16 +103,19 @@ export const KeyDetail = () => {
   const silent = others.flatMap(({ node, picture }) => (picture === undefined ? node : []));
   const heard = owning.filter(({ picture }) => picture !== undefined);
   const unheard = owning.length - heard.length;
+  const down = owners.filter(isDown).length;
   const [sign, verdict] =
     new Set(heard.map(dotsOf)).size > 1
       ? ['failed', 'replicas differ']
-      : owning.some(({ turn }) => turn === 0)
-        ? ['', 'asking…']
-        : unheard > 0
-          ? ['slow', `${unheard} of ${owners.length} owners do not answer`]
-          : found.every(({ picture }) => picture?.held !== 'record')
-            ? ['ok', 'nobody holds it']
-            : ['ok', 'replicas agree'];
+      : down > 0 && down >= unheard
+        ? ['slow', `${down} of ${owners.length} owners down`]
+        : owning.some(({ turn }) => turn === 0)
+          ? ['', 'asking…']
+          : unheard > 0
+            ? ['slow', `${unheard} of ${owners.length} owners do not answer`]
+            : found.every(({ picture }) => picture?.held !== 'record')
+              ? ['ok', 'nobody holds it']
+              : ['ok', 'replicas agree'];
   return (
     <Panel
       name="key"
@@ -167,7 +170,10 @@ const ReplicaCard = ({
   readonly replica: Replica;
   readonly owner: boolean;
 }) => {
-  const { node, picture, trouble } = replica;
+  const { node } = replica;
+  const { picture, trouble }: Partial<Replica> = isDown(node)
+    ? { trouble: `${node} is down` }
+    : replica;
   const site = siteOf(node);
   return (
     <div class={`replica ${colourOf(node)}`} data-replica={node}>

@@ -82,7 +82,7 @@ const follow = (node: NodeThen, { type, actor, state, cause, atMs }: InspectionR
 
 const lifeText = ({ alive, life }: NodeThen): string => {
   if (life === 0) return alive ? 'alive' : 'silent';
-  return alive ? `running, start ${life}` : 'dead';
+  return alive ? `running, start ${life}` : 'down';
 };
 
 const NodeCard = ({ id, node }: { readonly id: string; readonly node: NodeThen }) => (

@@ -5,7 +5,7 @@ import { useEffect } from 'preact/hooks';
 import type { Recording } from '../data/records.ts';
 import { Actors } from './actors.tsx';
 import { followAddress } from './address.ts';
-import { NodeName } from './bits.tsx';
+import { Health, NodeName } from './bits.tsx';
 import { closeInnermost } from './data-store.ts';
 import { Data } from './data.tsx';
 import { HealthView } from './health.tsx';
@@ -21,6 +21,7 @@ import { TourCard, closeTour, openTour, tour } from './tour.tsx';
 import { Verdict } from './verdict.tsx';
 import { VIEWS, show, view } from './views.ts';
 import {
+  absenceOf,
   chooseSample,
   closeRecording,
   connect,
@@ -145,10 +146,10 @@ const Chip = ({ id }: { readonly id: string }) => {
     <li
       class={silent ? 'silent' : ''}
       data-chip={id}
-      title={silent ? 'has not reported for a few seconds' : (own?.state ?? '')}
+      title={silent ? 'sends no reports' : (own?.state ?? '')}
     >
       <NodeName id={id} />
-      {silent ? <span class="muted"> silent</span> : null}
+      {silent ? <Health health={absenceOf(id)} /> : null}
       {(own?.hints ?? 0) > 0 && !silent ? (
         <span class="tag slow">{own!.hints === 1 ? '1 hint' : `${own!.hints} hints`}</span>
       ) : null}
@@ -247,8 +248,8 @@ const Help = () => (
     </dl>
     <h2>Symbols</h2>
     <p>
-      ● healthy · ◐ suspect · ✕ down, as one node sees another · ≠ nodes disagree · ▸ the state a
-      machine is in · ◔ a timer fired
+      ● healthy · ◐ suspect · ✕ down, as one node sees another · … silent: not known to be down, but
+      sends no reports · ≠ nodes disagree · ▸ the state a machine is in · ◔ a timer fired
     </p>
     <button onClick={() => (helping.value = false)}>close</button>
   </dialog>

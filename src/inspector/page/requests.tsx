@@ -18,6 +18,7 @@ import {
 import {
   chooseSample,
   frozenStories,
+  absenceOf,
   isSilent,
   nodes,
   playhead,
@@ -161,7 +162,7 @@ const rowView = ({ cause, summary, records, startMs }: StoryRow): RowView => {
 
 const unanswered = (node: string, startMs: number): string => {
   if (recording.value !== undefined) return 'under way';
-  if (isSilent(node)) return 'its node is silent';
+  if (isSilent(node)) return `its node is ${absenceOf(node)}`;
   const life = nodes.value.get(node)?.gauges.actors.find(({ actor }) => actor === 'node');
   return life !== undefined && life.bornAtMs > startMs ? 'its node restarted' : 'under way';
 };

@@ -2,10 +2,10 @@
 import { streamText } from '../../core/load/stream-report.ts';
 import { computed, signal } from '@preact/signals';
 import type { RingPicture } from '../data/records.ts';
-import { NodeName } from './bits.tsx';
+import { Health, NodeName } from './bits.tsx';
 import { looked, replicas } from './key.tsx';
 import { shownRing, siteOf } from './sites.tsx';
-import { colourOf, memberIds, nodes } from './store.ts';
+import { colourOf, isDown, memberIds, nodes } from './store.ts';
 
 const SIZE = 520;
 const OUTER = 236;
@@ -16,7 +16,11 @@ const ARCS_MAX = 512;
 /** The partition under the pointer. */
 const pointed = signal<number | undefined>(undefined);
 
-/** The arcs change only with the ring. */
+const arcClass = (id: string): string => `arc ${colourOf(id)} ${isDown(id) ? 'down' : ''}`;
+
+const ownerText = (id: string): string => (isDown(id) ? `${id} (down)` : id);
+
+/** The arcs change only with the ring, and when a node goes down or comes back. */
 const arcs = computed(() => {
   const picture = shownRing.value;
   if (picture === undefined) return [];
@@ -27,7 +31,7 @@ const arcs = computed(() => {
     return owners.map((owner, rank) => (
       <path
         key={`${i} ${rank}`}
-        class={`arc ${colourOf(picture.members[owner]!.id)}`}
+        class={arcClass(picture.members[owner]!.id)}
         d={arcPath(i / count, (i + 1) / count, OUTER - rank * BAND, OUTER - rank * BAND - BAND + 3)}
       />
     ));
@@ -78,6 +82,7 @@ export const RingDrawing = ({ picture }: { readonly picture: RingPicture }) => {
   const marked = looked.value === undefined ? undefined : found;
   const total = picture.owners.length;
   const turn = marked === undefined ? 0 : parseInt(marked.position.slice(0, 8), 16) / 2 ** 32;
+  const down = picture.members.map(({ id }) => id).filter(isDown);
   const under = pointed.value;
   const owners = under === undefined ? undefined : picture.owners[under];
   return (
@@ -97,7 +102,7 @@ export const RingDrawing = ({ picture }: { readonly picture: RingPicture }) => {
             partition {under}
           </text>
           <text x={SIZE / 2} y={SIZE / 2 + 4}>
-            {owners.map((owner) => picture.members[owner]!.id).join(', ')}
+            {owners.map((owner) => ownerText(picture.members[owner]!.id)).join(', ')}
           </text>
           <text x={SIZE / 2} y={SIZE / 2 + 28} class="muted">
             from {(under! * (2 ** 32 / total)).toString(16).padStart(8, '0')}…
@@ -114,12 +119,18 @@ export const RingDrawing = ({ picture }: { readonly picture: RingPicture }) => {
           <text x={SIZE / 2} y={SIZE / 2 + 34} class="muted">
             ring {picture.version}
           </text>
+          {down.length === 0 ? null : (
+            <text x={SIZE / 2} y={SIZE / 2 - 44} class="down">
+              grey: {down.length === 1 ? `${shortened(down[0]!)} is` : `${down.length} nodes are`}{' '}
+              down
+            </text>
+          )}
         </g>
       ) : (
         <g>
           {picture.owners[marked.partition]!.map((owner, rank) => (
             <path
-              class={`arc ${colourOf(picture.members[owner]!.id)} marked`}
+              class={`${arcClass(picture.members[owner]!.id)} marked`}
               d={arcPath(
                 marked.partition / total,
                 (marked.partition + 1) / total,
@@ -226,8 +237,8 @@ export const Legend = ({ picture }: { readonly picture: RingPicture }) => (
       const first = picture.owners.filter(([owner]) => owner === index).length;
       return (
         <li>
-          <NodeName id={id} /> <span class="muted">zone {zone}</span> {owned} partitions, first
-          owner of {first}
+          <NodeName id={id} /> {isDown(id) ? <Health health="down" /> : null}{' '}
+          <span class="muted">zone {zone}</span> {owned} partitions, first owner of {first}
         </li>
       );
     })}

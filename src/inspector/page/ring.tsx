@@ -6,7 +6,16 @@ import { KeyDetail, lookUp, looked, typed } from './key.tsx';
 import { RecordedMoment } from './moment.tsx';
 import { Legend, Moves, RingDrawing } from './ring-drawing.tsx';
 import { SiteChoice, Sites, shownRing } from './sites.tsx';
-import { isGuest, isSilent, memberIds, nodes, recording, ring, welcome } from './store.ts';
+import {
+  absenceOf,
+  isGuest,
+  isSilent,
+  memberIds,
+  nodes,
+  recording,
+  ring,
+  welcome,
+} from './store.ts';
 import { KeysHidden } from './token.tsx';
 
 export const Ring = () => {
@@ -147,7 +156,7 @@ const Troubled = () => {
                 <td>{some(doubts.get(id)?.suspect)}</td>
                 <td class="number">{gauges === undefined ? '' : hints}</td>
                 <td class={`mono ${isOfRing ? '' : 'disputed'}`}>
-                  {gauges?.ringVersion ?? <Health health="silent" />}
+                  {gauges?.ringVersion ?? <Health health={absenceOf(id)} />}
                 </td>
               </tr>
             ))}
@@ -200,8 +209,8 @@ const Members = () => {
                   </th>
                   {isSilent(from) ? (
                     <td colSpan={ids.length + 2}>
-                      <Health health="silent" />
-                      {seen === undefined ? ', no report yet' : ''}
+                      <Health health={absenceOf(from)} />{' '}
+                      <span class="muted">({from} sends no reports)</span>
                     </td>
                   ) : (
                     <>

@@ -97,9 +97,25 @@ export const memberIds = computed((): readonly string[] => {
   return knownIds;
 });
 
-/** Whether a node was not heard lately: it may be dead. */
-export const isSilent = (id: string): boolean =>
+const isUnheard = (id: string): boolean =>
   now.value - (nodes.value.get(id)?.heardAtMs ?? 0) > SILENT_MS;
+
+/** As text, so that the ring is drawn again only when the list changes. */
+const downIds = computed((): string => {
+  const serving = welcome.value?.node ?? '';
+  if (recording.value !== undefined || isUnheard(serving)) return '';
+  const { status } = nodes.value.get(serving)!.gauges;
+  return status.nodes.map(({ id, health }) => (health === 'down' ? ` ${id} ` : '')).join('');
+});
+
+/** By the failure detector of the node that serves the page. */
+export const isDown = (id: string): boolean => downIds.value.includes(` ${id} `);
+
+/** Whether the page has no current report of a node. */
+export const isSilent = (id: string): boolean => isDown(id) || isUnheard(id);
+
+/** What such a node is called. One that is up sends no reports if its admin port is off. */
+export const absenceOf = (id: string): string => (isDown(id) ? 'down' : 'silent');
 
 /** From the palette of Okabe and Ito, which the colour-blind can tell apart. */
 const COLOURS = ['c0', 'c1', 'c2', 'c3', 'c4', 'c5', 'c6'] as const;
@@ -159,7 +175,7 @@ export const ask = <T>(node: string, question: Question, patienceMs = 5000): Pro
     const id = ++asked;
     const timer = setTimeout(() => {
       waiting.delete(id);
-      reject(new Error(`${node} did not answer`));
+      reject(new Error(`${node} ${isDown(node) ? 'is down' : 'did not answer'}`));
     }, patienceMs);
     waiting.set(id, (tell) => {
       clearTimeout(timer);

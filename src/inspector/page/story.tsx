@@ -224,7 +224,7 @@ const Moment = ({ steps, at }: { readonly steps: readonly Step[]; readonly at: n
         <span class="muted">{factsText(step.facts)}</span>
       </p>
       <Quorum facts={state?.facts} />
-      <MachineChart machine={actor.split(' ')[0]!} state={state?.state} event={step.label} />
+      <MachineChart machine={actor.split(' ')[0]!} state={state?.state} taken={state?.taken} />
     </aside>
   );
 };

@@ -5,8 +5,9 @@
 import type { AnyActorRef, InspectionEvent } from 'xstate';
 import type { Clock } from '../../ports/clock.ts';
 import { plain } from '../data/facts.ts';
-import type { ActorGauge } from '../data/records.ts';
+import type { ActorGauge, TakenTransition } from '../data/records.ts';
 import { withoutValues } from '../data/story.ts';
+import { takenOf } from '../data/transitions.ts';
 import { stateText, translator } from './translate.ts';
 import type { Happening } from './translate.ts';
 
@@ -37,6 +38,8 @@ export class ActorObserver {
   /** Of each machine that long-lived actors spawn, the actor that was last seen at work. */
   readonly #spawned = new Map<string, AnyActorRef>();
   readonly #bornAtMs: number;
+  /** What led each actor to its state. Records cannot tell that, since a busy actor's are dropped. */
+  #taken = new WeakMap<AnyActorRef, readonly TakenTransition[]>();
   #supervisor: AnyActorRef | undefined;
   #unobserve: (() => void) | undefined;
 
@@ -65,11 +68,16 @@ export class ActorObserver {
       const isSpawned = event.type === '@xstate.snapshot' && name !== 'node' && !ref.systemId;
       if (isSpawned) this.#spawned.set(name, ref);
       this.#count(name, event);
+      const taken = event.type === '@xstate.microstep' ? takenOf(event._transitions) : [];
+      if (taken.length > 0) this.#taken.set(ref, taken);
       let translate = translators.get(name);
       if (translate === undefined) {
-        translate = translator((happening) => {
-          if (this.#mayTell(name)) this.#parts.tell(name, happening);
-        });
+        translate = translator(
+          (happening) => {
+            if (this.#mayTell(name)) this.#parts.tell(name, happening);
+          },
+          (sender) => nameOf(sender, this.#supervisor!),
+        );
         translators.set(name, translate);
       }
       translate(event);
@@ -81,6 +89,7 @@ export class ActorObserver {
     this.#unobserve?.();
     this.#unobserve = undefined;
     // Events handled from now on are not seen.
+    this.#taken = new WeakMap();
     for (const count of this.#counts.values()) count.pending = 0;
   }
 
@@ -88,23 +97,31 @@ export class ActorObserver {
     const supervisor = this.#supervisor;
     if (supervisor === undefined) return [];
     const own = supervisor.getSnapshot() as {
-      readonly value: unknown;
       readonly context: { readonly crashes: Readonly<Record<string, number>> };
     };
     const { crashes } = own.context;
-    const of = (actor: string, value: unknown): ActorGauge => {
+    const of = (actor: string, ref: AnyActorRef | undefined): ActorGauge => {
+      const value = (ref?.getSnapshot() as { value?: unknown } | undefined)?.value;
+      const taken = ref && this.#taken.get(ref);
       const count = this.#countOf(actor);
       const { events, bornAtMs } = count;
       const mailbox = Math.max(0, count.pendingMost - 1);
       count.pendingMost = count.pending;
       const state = value === undefined ? 'backing off' : stateText(value);
-      return { actor, state, events, mailbox, restarts: crashes[actor] ?? 0, bornAtMs };
+      return {
+        actor,
+        state,
+        ...(taken && { taken }),
+        events,
+        mailbox,
+        restarts: crashes[actor] ?? 0,
+        bornAtMs,
+      };
     };
-    const children = [...Object.keys(crashes), ...this.#spawned.keys()].map((name) => {
-      const ref = this.#refOf(name);
-      return of(name, (ref?.getSnapshot() as { value?: unknown } | undefined)?.value);
-    });
-    return [of('node', own.value), ...children];
+    const children = [...Object.keys(crashes), ...this.#spawned.keys()].map((name) =>
+      of(name, this.#refOf(name)),
+    );
+    return [of('node', supervisor), ...children];
   }
 
   /** The context of a long-lived actor, fit for JSON; undefined if none has that name. */

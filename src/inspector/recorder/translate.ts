@@ -1,5 +1,5 @@
 /** Turns XState's inspection events and the port calls of coordinators into inspection records. */
-import type { InspectionEvent } from 'xstate';
+import type { AnyActorRef, InspectionEvent } from 'xstate';
 import type { FailureDetectorContext } from '../../../actors/failure-detector.ts';
 import { isError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
@@ -7,7 +7,8 @@ import { showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { isBytes } from '../../core/base/realms.ts';
 import type { Stamp } from '../../core/strong/ballots.ts';
-import type { Facts, InspectionRecord } from '../data/records.ts';
+import type { Facts, InspectionRecord, TakenTransition } from '../data/records.ts';
+import { takenOf } from '../data/transitions.ts';
 import { stampFacts, strongCalls, strongInputFacts, voteFacts } from './strong-facts.ts';
 import type { CallParts } from './strong-facts.ts';
 
@@ -23,12 +24,15 @@ export const stateText = (value: unknown): string => {
 };
 
 /** Turns the inspection events of one actor into happenings, each change of state once. */
-export const translator = (tell: (happening: Happening) => void) => {
+export const translator = (
+  tell: (happening: Happening) => void,
+  nameOf?: (actor: AnyActorRef) => string,
+) => {
   let told = '';
   // XState shows an event when it is sent. One sent from within a step has to wait for that step's
   // end, and told before it would seem to be its cause. The first is the one being handled.
   let sent: (Happening | undefined)[] = [];
-  const tellState = (snapshot: object): void => {
+  const tellState = (snapshot: object, taken: readonly TakenTransition[] = []): void => {
     const { value, context } = snapshot as { value?: unknown; context?: object };
     if (value === undefined) return;
     const state = stateText(value);
@@ -36,7 +40,13 @@ export const translator = (tell: (happening: Happening) => void) => {
     const line = `${state} ${JSON.stringify(facts)}`;
     if (line === told) return;
     told = line;
-    tell({ type: 'state', what: state, state, ...(facts === undefined ? {} : { facts }) });
+    tell({
+      type: 'state',
+      what: state,
+      state,
+      ...(taken.length > 0 && { taken }),
+      ...(facts === undefined ? {} : { facts }),
+    });
   };
   return (event: InspectionEvent): void => {
     if (event.type === '@xstate.event') {
@@ -48,14 +58,16 @@ export const translator = (tell: (happening: Happening) => void) => {
         return;
       }
       const facts = factsOf(event.event as unknown as Record<string, unknown>);
+      const sender = event.sourceRef && nameOf?.(event.sourceRef as AnyActorRef);
       const happening: Happening = {
         type: 'event',
         what: eventName(type),
+        ...(sender === undefined ? {} : { sender }),
         ...(facts === undefined ? {} : { facts }),
       };
       if (sent.push(happening) === 1) tell(happening);
     } else if (event.type === '@xstate.microstep') {
-      tellState(event.snapshot);
+      tellState(event.snapshot, takenOf(event._transitions));
     } else if (event.type === '@xstate.snapshot') {
       tellState(event.snapshot);
       sent.shift();

@@ -1,8 +1,11 @@
 /** What the charts of the machines draw, and the words on them. */
 import * as assert from 'node:assert/strict';
+import { createActor } from 'xstate';
 import { layOutCharts } from '../../../src/inspector/build/charts.ts';
 import { MACHINES } from '../../../src/inspector/data/machines.ts';
 import { packCharts, unpackCharts } from '../../../src/inspector/data/packed-charts.ts';
+import { takenLines } from '../../../src/inspector/data/transitions.ts';
+import { translator } from '../../../src/inspector/recorder/translate.ts';
 import { suite } from '../../suite.ts';
 
 const drawn = suite('the charts of the machines');
@@ -68,6 +71,35 @@ drawn('the page gets the same words and arrows, with each position within a pixe
       name,
     );
   }
+});
+
+drawn('only the transition that was taken is lit, also where several share an arrow', () => {
+  const chart = unpackCharts(packCharts(charts)).writeBuffer;
+  let [waiting, last, fireTimer] = ['nothing'];
+  const ports = {
+    waiting: () => waiting,
+    isWorthGrouping: () => false,
+    flushAfterMs: () => 1,
+    commit() {},
+    committed() {},
+  };
+  const actor = createActor(MACHINES.writeBuffer, {
+    input: { ports },
+    clock: { setTimeout: (task) => (fireTimer = task), clearTimeout() {} },
+    inspect: translator((happening) => (last = happening)),
+  }).start();
+  const lit = () =>
+    chart.edges.flatMap((edge) =>
+      (takenLines(chart, edge, last.taken) ?? []).map((at) => edge.label.split('\n')[at]),
+    );
+  actor.send({ type: 'buffer.filled' });
+  fireTimer();
+  assert.deepEqual(lit(), ['after flushInterval']);
+  waiting = 'writes';
+  actor.send({ type: 'commit.done' });
+  assert.deepEqual(lit(), ['commit.done', '[writes buffered]']);
+  actor.send({ type: 'buffer.full' });
+  assert.deepEqual(lit(), ['buffer.full']);
 });
 
 drawn.run();
