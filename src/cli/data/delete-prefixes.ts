@@ -60,36 +60,28 @@ export const deletePrefixes = (typed: readonly string[], flags: DeleteFlags): Pr
 const count = async (job: Job): Promise<Matches> => {
   const { client, flags, prefixes, partitions, isStrong } = job;
   const matches = { keys: 0, strong: 0, groups: 0 };
-  let hasGroups = !flags.db;
-  const progress = new Progress('partitions counted', partitions, flags.json !== true);
+  const hasGroups = !flags.db;
+  const scans = prefixes.length * (hasGroups ? 2 : 1);
+  const progress = new Progress('partitions counted', scans * partitions, flags.json !== true);
   try {
-    for (let partition = 0; partition < partitions; partition++) {
-      for await (const name of keysUnder(client, prefixes, { partition, database: flags.db })) {
-        matches[isStrong(name) ? 'strong' : 'keys'] += 1;
-      }
-      const groups: number | undefined = hasGroups ? await countGroups(job, partition) : undefined;
-      hasGroups = groups !== undefined;
-      matches.groups += groups ?? 0;
-      progress.step();
+    for await (const name of keysUnder(client, prefixes, { database: flags.db }, progress)) {
+      matches[isStrong(name) ? 'strong' : 'keys'] += 1;
     }
+    if (hasGroups) matches.groups = await countGroups(job, progress);
   } finally {
     progress.clear();
   }
   return matches;
 };
 
-/** Undefined if the cluster has not enabled groups, which a node may take seconds to say. */
-const countGroups = async (
-  { client, prefixes }: Job,
-  partition: number,
-): Promise<number | undefined> => {
-  const groups = keysUnder(client, prefixes, { partition, groups: true });
+const countGroups = async ({ client, prefixes }: Job, progress: Progress): Promise<number> => {
+  const groups = keysUnder(client, prefixes, { groups: true }, progress);
   let found = 0;
   try {
     while ((await groups.next()).done !== true) found += 1;
   } catch (error) {
-    if (error instanceof CoterieError && 'feature' in error.details) return undefined;
-    throw error;
+    // A cluster that has not enabled groups has none.
+    if (!(error instanceof CoterieError && 'feature' in error.details)) throw error;
   }
   return found;
 };

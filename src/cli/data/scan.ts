@@ -2,6 +2,8 @@
 import { fstatSync } from 'node:fs';
 import { Option } from 'commander';
 import type { Command } from 'commander';
+import { INTERNALS } from '../../client/api/internals.ts';
+import { scan as scanKeys } from '../../client/api/scan.ts';
 import type { Client, ScanOptions } from '../../client/index.ts';
 import { byteString, bytesOfString, keyOfBytes, showKey } from '../../core/base/ids.ts';
 import { integer, usage } from '../shared/exit.ts';
@@ -49,12 +51,16 @@ export const prefixesFrom = (typed: readonly string[], flags: KeyFlags): readonl
     .map(bytesOfString);
 };
 
+/** `progress` takes a step for each partition of each prefix. */
 export async function* keysUnder(
   client: Client,
   prefixes: readonly Uint8Array[],
   options: ScanOptions,
+  progress?: Progress,
 ): AsyncGenerator<Uint8Array, void, void> {
-  for (const prefix of prefixes) yield* client.scan({ ...options, prefix });
+  const { executor } = client[INTERNALS];
+  for (const prefix of prefixes)
+    yield* scanKeys(executor, { ...options, prefix }, () => progress?.step());
 }
 
 /** For prefixes that have matched nothing. */
@@ -75,19 +81,21 @@ const scan = async (client: Client, typed: readonly string[], flags: ScanFlags):
   const count = partition === undefined ? (await client.ring()).partitions : 1;
   // In a pipe, the line would run into what the next program prints.
   const isShown = process.stderr.isTTY && !fstatSync(process.stdout.fd).isFIFO();
-  const progress = new Progress('partitions', count, isShown);
+  const progress = new Progress('partitions', count * prefixes.length, isShown);
   try {
-    for (let each = 0; each < count && left > 0; each++) {
-      const options = { groups, database, partition: partition ?? each };
-      for await (const key of keysUnder(client, prefixes, options)) {
-        progress.clear();
-        isEmpty = false;
-        const text = utf8Of(key);
-        if (json !== true) process.stdout.write(`${showKey(keyOfBytes(key))}\n`);
-        else print(text === undefined ? { key: base64(key), encoding: 'base64' } : { key: text });
-        if (--left === 0) return;
-      }
-      progress.step();
+    if (limit === 0) return;
+    for await (const key of keysUnder(
+      client,
+      prefixes,
+      { groups, database, partition },
+      progress,
+    )) {
+      progress.clear();
+      isEmpty = false;
+      const text = utf8Of(key);
+      if (json !== true) process.stdout.write(`${showKey(keyOfBytes(key))}\n`);
+      else print(text === undefined ? { key: base64(key), encoding: 'base64' } : { key: text });
+      if (--left === 0) return;
     }
   } finally {
     progress.clear();

@@ -414,9 +414,8 @@ export class Client {
   }
 
   /**
-   * The plain keys of the store, or with `groups` its groups, in no order, a page at a time; each page has its own deadline. A key
-   * deleted a moment ago may appear, one written meanwhile may not. To stop scanning, stop
-   * iterating.
+   * The keys of the store, or with `groups` its groups, in no order. Each page has its own deadline.
+   * A key deleted a moment ago may appear, one written meanwhile may not. To stop, stop iterating.
    */
   async *scan(options: ScanOptions = {}): AsyncGenerator<Uint8Array, void, void> {
     checkPlace(arguments, 0, PREFIX);

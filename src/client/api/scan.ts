@@ -20,6 +20,7 @@ const PAGES_MAX = 8;
 export async function* scan(
   executor: Executor,
   options: ScanOptions,
+  partitionDone?: () => void,
 ): AsyncGenerator<Uint8Array, void, void> {
   checkOperationOptions(options);
   checkOneSite(options);
@@ -67,5 +68,6 @@ export async function* scan(
       const isWanted = isRowKey(key) === groups && databaseOf(key) === database;
       if (isWanted && key.startsWith(prefix ?? '')) yield bytesOfKey(groupOf(key));
     }
+    if (next === undefined) partitionDone?.();
   }
 }

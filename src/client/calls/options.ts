@@ -65,9 +65,9 @@ export type WriteOptions = PutOptions & {
 export type ScanOptions = OperationOptions & {
   /** Only keys that begin with it. Owners still pass over all others. */
   readonly prefix?: KeyPart | undefined;
-  /** List the groups that have a row, and not the plain keys. */
+  /** List the groups that have a row, instead of the keys. */
   readonly groups?: boolean | undefined;
-  /** List the names in this database, 0–15. Default: 0, the plain keys. */
+  /** List the names in this database, 0–15. Default: 0. */
   readonly database?: number | undefined;
   /** Only this partition. */
   readonly partition?: number | undefined;
