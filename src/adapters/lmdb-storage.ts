@@ -36,6 +36,8 @@ const FIRST_FILES_BYTES = 1024 ** 2;
 const TABLES = [...STORAGE_TABLES, LOG_TABLE] as const;
 /** A commit that takes longer has failed: the disk hangs. Large ones get more (commit-queue.ts). */
 const COMMIT_DEADLINE_MS = 10_000;
+/** A row at a scattered place takes a few reads and writes. For the deadline it counts as this size. */
+const SCATTERED_ROW_BYTES = 10_000;
 /** A failed environment may never finish closing; the process is about to exit anyway. */
 const CLOSE_TIMEOUT_MS = 2000;
 /**
@@ -142,6 +144,7 @@ export const openLmdbStorage = (
       for (const op of ops) {
         checkStorageKey(op.key);
         if (op.type === 'put') bytes += op.value.length;
+        if (op.table !== LOG_TABLE && op.isPlaced !== true) bytes += SCATTERED_ROW_BYTES;
       }
       commits.add(ops, bytes, done);
     },

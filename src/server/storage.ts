@@ -3,6 +3,7 @@ import { DataDirectoryError } from '../adapters/data-lock.ts';
 import { problemOf } from '../adapters/lmdb-file.ts';
 import { openLmdbStorage } from '../adapters/lmdb-storage.ts';
 import { nodeDigest } from '../adapters/node-digest.ts';
+import { systemClock } from '../adapters/system-clock.ts';
 import { withChecksums } from '../node/storage/meta/checksums.ts';
 import { withWriteLog, writeLogLimitsOf } from '../node/storage/log/write-log.ts';
 import type { Storage } from '../ports/storage.ts';
@@ -15,7 +16,10 @@ export const openStorage = (dataDir: string, logBytes?: number, readAhead = true
 export const underLog = (dataDir: string, base: Storage, logBytes?: number): Storage => {
   try {
     return readStored(dataDir, () =>
-      withChecksums(withWriteLog(base, nodeDigest, writeLogLimitsOf(logBytes)), nodeDigest),
+      withChecksums(
+        withWriteLog(base, nodeDigest, writeLogLimitsOf(logBytes), systemClock),
+        nodeDigest,
+      ),
     );
   } catch (error) {
     base.close(() => undefined);

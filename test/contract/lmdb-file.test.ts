@@ -16,6 +16,7 @@ import fs, {
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { CommitQueue } from '../../src/adapters/commit-queue.ts';
 import { DataDirectoryError } from '../../src/adapters/data-lock.ts';
 import { openLmdbStorage } from '../../src/adapters/lmdb-storage.ts';
 import type { Storage, StorageOp } from '../../src/ports/storage.ts';
@@ -243,6 +244,26 @@ inFolder('a commit that fails says so to who asked, and to nobody else', (dir) =
   });
   assert.equal(status, 7, stderr);
   return Promise.resolve();
+});
+
+inFolder('scattered rows lengthen the deadline of a commit, and neighbours do not', async (dir) => {
+  const { add } = CommitQueue.prototype;
+  const sizes = [];
+  CommitQueue.prototype.add = function (ops, bytes, done) {
+    sizes.push(bytes);
+    add.call(this, ops, bytes, done);
+  };
+  try {
+    const kinds = [{}, { isPlaced: true }, { table: 'log' }];
+    await make(
+      dir,
+      kinds.map((kind) => times(1000, (n) => ({ ...put(n, 1), ...kind }))),
+    );
+  } finally {
+    CommitQueue.prototype.add = add;
+  }
+  // The queue allows a second for each megabyte.
+  assert.deepEqual(sizes, [10_001_000, 1000, 1000]);
 });
 
 files.run();

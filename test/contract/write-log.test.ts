@@ -1,7 +1,7 @@
 /** The write log through crashes and power cuts: what was answered is there, in the order it came. */
 import * as assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { withWriteLog } from '../../src/node/storage/log/write-log.ts';
+import { withWriteLog, writeLogLimitsOf } from '../../src/node/storage/log/write-log.ts';
 import { LOG_TABLE, STORAGE_TABLES } from '../../src/ports/storage.ts';
 import type { Storage, StorageEntry, StorageOp, StorageTable } from '../../src/ports/storage.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
@@ -366,6 +366,35 @@ logs('while space is short the log empties itself, if there is room to place wha
   const { commits: before } = disk;
   rowsWith(1000);
   assert.equal(disk.commits, before, 'an empty log makes no commits');
+});
+
+logs('slices follow the speed of the disk, and keep the pace of a pass', () => {
+  const world = new WorldClock();
+  const [disk, clock] = [new SimDisk(), new LifeClock(world)];
+  const base = disk.open(clock, randomStream(1, 'disk'));
+  const slices = [];
+  let [rowMs, written] = [0, 0];
+  const commit = (ops, done) => {
+    const rows = ops.filter(({ table }) => table === 'records').length;
+    if (rows > 0) slices.push(rows);
+    disk.faults.commitMs = [rows * rowMs, rows * rowMs];
+    base.commit(ops, done);
+  };
+  const limits = { ...writeLogLimitsOf(), heldRows: 10_000 };
+  const log = withWriteLog({ ...base, commit }, nodeDigest, limits, clock);
+  const put = () => ({ type: 'put', table: 'records', key: text(`${written++}`), value: KEYS[0] });
+  const slicesOf = (records, eachMs) => {
+    rowMs = eachMs;
+    for (let left = records; left > 0; left -= 2) {
+      log.commit([put(), put()], () => undefined);
+      world.advance(5000);
+    }
+    return slices.splice(0);
+  };
+  assert.deepEqual(slicesOf(limits.heldRows, 4), []);
+  assert.deepEqual(slicesOf(400, 4), Array(50).fill(16));
+  assert.deepEqual(slicesOf(760, 0.02), [16, 32, 64, 128, 256, 512, 512]);
+  assert.deepEqual(slicesOf(356, 0.5), [512, 100, 100]);
 });
 
 logs('a check of the log ends, however much comes meanwhile', () => {

@@ -272,7 +272,10 @@ export class World {
     twin.node = new Node({
       ...this.#partsOf(twin, 'newcomer'),
       random,
-      storage: withChecksums(withWriteLog(disk.open(clock, random), digest, writeLog), digest),
+      storage: withChecksums(
+        withWriteLog(disk.open(clock, random), digest, writeLog, clock),
+        digest,
+      ),
       links: wrap(this.network.linksOf(name)),
       trace: { log: () => undefined },
       failed: (reason) => this.killTwin(twin, reason),

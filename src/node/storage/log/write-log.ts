@@ -19,6 +19,7 @@ import { kept, sameBytes } from '../../../core/base/bytes.ts';
 import { byteString as nameOf } from '../../../core/base/ids.ts';
 import { knob } from '../../../core/base/knobs.ts';
 import { compareBytes } from '../../../core/quorum/key-page.ts';
+import type { Clock } from '../../../ports/clock.ts';
 import type { Digest } from '../../../ports/digest.ts';
 import { LOG_TABLE, checkStorageKey } from '../../../ports/storage.ts';
 import type {
@@ -50,7 +51,7 @@ export type WriteLogLimits = {
   readonly heldRows: number;
   /** … or when the log has this many rows, each of which a start has to read. */
   readonly logRows: number;
-  /** The fewest records in a slice: each slice costs its commit pages. */
+  /** The fewest records in a slice on a fast disk: each slice costs its commit pages. */
   readonly sliceRows: number;
   /**
    * Larger records go straight to their places: a log row has room for one or two of them, so
@@ -74,6 +75,10 @@ export const writeLogLimitsOf = (
 
 /** Held records that a pass writes for each new one; above 1, so that it ends. */
 const PASS_PACE = 2;
+/** Clients wait for the commit that carries a slice, so slices shrink if it takes longer than this. */
+const SLICE_COMMIT_MS = knob('log.sliceCommitMs', 50, [1]);
+/** They shrink down to this share of `sliceRows`, at which they also begin. */
+const SLICE_SHARE_MIN = 1 / 32;
 /** Logged deletes may keep this share of the file from being freed, within shares of `logBytes`. */
 const HELD_BACK = { ofFile: 1 / 32, least: 1 / 128, most: 1 / 8 };
 /** Pages of a table may be half empty, so records take up to twice their size in their places. */
@@ -95,13 +100,14 @@ type Pass = {
 /** Storage to read only, such as what a power cut would leave. */
 export type StorageReader = Pick<Storage, 'get' | 'range'>;
 
-/** Throws RangeError if the log in `base` is damaged. */
+/** Throws RangeError if the log in `base` is damaged. Without a clock, every disk counts as fast. */
 export const withWriteLog = (
   base: Storage,
   digest: Digest,
   limits: WriteLogLimits = writeLogLimitsOf(),
+  clock: Pick<Clock, 'monotonicMs'> = { monotonicMs: () => 0 },
 ): Storage => {
-  const log = new WriteLog(base, digest, limits);
+  const log = new WriteLog(base, digest, limits, clock);
   return {
     get: (table, key) => log.get(table, key),
     range: (table, range) => log.range(table, range),
@@ -142,6 +148,7 @@ class WriteLog {
   readonly #base: Storage;
   readonly #digest: Digest;
   readonly #limits: WriteLogLimits;
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #held = new HeldRows();
   readonly #memory: LogMemory;
   /**
@@ -152,6 +159,8 @@ class WriteLog {
   #pass: Pass | undefined;
   /** Held records that the pass is due to write. */
   #owed = 0;
+  /** The fewest records in the next slice. */
+  #sliceRows: number;
   /** Of the durable log rows that the last pass to begin does not make obsolete. */
   #loggedBytes = 0;
   /** What the records logged since then will free once they are in their places. */
@@ -172,10 +181,17 @@ class WriteLog {
   /** The check under way: the last row it has checked, and the last one it will. */
   #check: { at: number; readonly upTo: number } | undefined;
 
-  constructor(base: Storage, digest: Digest, limits: WriteLogLimits) {
+  constructor(
+    base: Storage,
+    digest: Digest,
+    limits: WriteLogLimits,
+    clock: Pick<Clock, 'monotonicMs'>,
+  ) {
     this.#base = base;
     this.#digest = digest;
     this.#limits = limits;
+    this.#clock = clock;
+    this.#sliceRows = Math.ceil(limits.sliceRows * SLICE_SHARE_MIN);
     this.#memory = new LogMemory(limits.blockBytes, 2 * limits.logBytes);
     this.#replay();
   }
@@ -264,16 +280,18 @@ class WriteLog {
     for (const name of placed) this.#countPlaced(name, 1);
     const upTo = this.#begun;
     // While space is short, a pass does not wait for new records to set its pace.
-    const slice = this.#slice(isShort ? this.#limits.sliceRows / PASS_PACE : entries.length);
+    const slice = this.#slice(isShort ? this.#sliceRows / PASS_PACE : entries.length);
     const forgetSlice = this.#held.forgetLater(slice);
     const trimmed = this.#trimmed(logged.length + (isShort ? TRIMMED_ROWS.value : 0));
     const [forgotten, obsolete] = [this.#forgotten, this.#placed];
+    const begunAtMs = this.#clock.monotonicMs();
     this.#base.commit([...direct, ...logged, ...slice.map(opOf), ...trimmed], (result) => {
       for (const name of placed) this.#countPlaced(name, -1);
       if (result.type === 'durable') {
         this.#durable = upTo;
         this.#learnAll(entries, writer.rows);
         forgetSlice();
+        if (slice.length > 0) this.#resizeSlices(slice.length, begunAtMs);
         this.#forgotten = obsolete;
         // Not yet `obsolete`: commits under way may carry views of what was held when they began.
         this.#memory.release(forgotten);
@@ -395,7 +413,7 @@ class WriteLog {
     const pass = (this.#pass ??= this.#nextPass());
     if (pass === undefined) return [];
     this.#owed += PASS_PACE * incoming;
-    if (this.#owed < this.#limits.sliceRows) return [];
+    if (this.#owed < this.#sliceRows) return [];
     const rows = takeFrom(pass, this.#held, this.#owed);
     this.#owed = 0;
     if (pass.rows.length === 0 && pass.groups.length === 0) {
@@ -405,6 +423,14 @@ class WriteLog {
     }
     // This commit, or another under way, writes newer values of the others.
     return this.#withoutPlacedUnderWay(rows);
+  }
+
+  /** Slices at most double, since a throttled volume lets a short burst pass at full speed. */
+  #resizeSlices(rows: number, begunAtMs: number): void {
+    const { sliceRows } = this.#limits;
+    const fitting = (rows * SLICE_COMMIT_MS.value) / (this.#clock.monotonicMs() - begunAtMs);
+    const next = Math.min(fitting, 2 * this.#sliceRows, sliceRows);
+    this.#sliceRows = Math.ceil(Math.max(next, sliceRows * SLICE_SHARE_MIN));
   }
 
   #isPassDue(): boolean {

@@ -33,7 +33,7 @@ export function* liveRows(
   let batch: StorageOp[] = [];
   let bytes = 0;
   for (const put of eachLiveRow(storage, digest, passedMs)) {
-    batch.push(put);
+    batch.push({ isPlaced: true, ...put });
     bytes += put.key.length + put.value.length;
     if (bytes < BATCH_BYTES) continue;
     yield batch;
