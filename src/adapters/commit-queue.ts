@@ -11,12 +11,6 @@ const DEADLINE_BYTES = 10_000_000;
 /** A job waits this share of the deadline before the pool is probed, and as long for the probe. */
 const PROBE_SHARE = 1 / 20;
 
-const NO_ROOM = /no space|not enough space|quota/i;
-/** Only a commit reads the list of free pages, and nothing tells that it is damaged. */
-const DAMAGE =
-  'unless the disk has failed, the data file is probably damaged, even if `coterie verify` passes: ' +
-  'run `coterie compact` on its directory, or start the node on an empty one if there are other replicas';
-
 /** Answers each commit once, in order. After the first failure all fail. */
 export class CommitQueue<Changes> {
   readonly #write: (together: readonly Changes[]) => Promise<unknown>;
@@ -128,7 +122,7 @@ export class CommitQueue<Changes> {
       };
       this.#jobEnd = job.then(
         () => jobEnded({ type: 'durable' }),
-        async (error: unknown) => jobEnded({ type: 'failed', reason: await reasonOf(error) }),
+        (error: Error) => jobEnded({ type: 'failed', reason: error.message }),
       );
     });
   }
@@ -139,12 +133,3 @@ class Batch<Changes> {
   readonly answers: ((result: CommitResult) => void)[] = [];
   bytes = 0;
 }
-
-/** LMDB's error holds its cause as another promise, whose rejection must be handled as well. */
-const reasonOf = async (error: unknown): Promise<string> => {
-  const cause: unknown = (error as { readonly commitError?: Promise<never> }).commitError;
-  return Promise.resolve(cause).then(
-    () => String(error),
-    (reason: unknown) => (NO_ROOM.test(String(reason)) ? String(reason) : `${reason}; ${DAMAGE}`),
-  );
-};

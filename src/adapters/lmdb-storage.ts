@@ -20,6 +20,7 @@ import type { Storage, StorageOp, StorageTable } from '../ports/storage.ts';
 import { CommitQueue } from './commit-queue.ts';
 import { DataDirectoryError } from './data-lock.ts';
 import { diskSpace } from './disk-space.ts';
+import { commitFailureOf } from './lmdb-failure.ts';
 import { fillUp, problemOf, refuseDamagedFile } from './lmdb-file.ts';
 import { openMapped } from './lmdb-map.ts';
 import type { MapPurpose } from './lmdb-map.ts';
@@ -84,7 +85,11 @@ export const openLmdbStorage = (
     const committed = root.batch(() => together.forEach((ops) => applyAll(tables, ops)));
     // LMDB would begin in the next turn of the event loop, after this turn's socket writes. A second
     // batch, though empty, makes it check `txnStartThreshold` and begin now.
-    await Promise.all([committed, root.batch(() => undefined)]);
+    try {
+      await Promise.all([committed, root.batch(() => undefined)]);
+    } catch (error) {
+      throw await commitFailureOf(path, error);
+    }
     // A deleted file takes commits as before, but nobody will ever read them.
     statSync(path);
   };

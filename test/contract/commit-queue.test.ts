@@ -52,11 +52,7 @@ queues('after a failure nothing more is begun, and all fail', async () => {
   add('a');
   await turn();
   add('b');
-  // LMDB gives the reason as a promise of its own, later.
-  const commitError = turn().then(() => Promise.reject(new Error('ENOSPC')));
-  commitError.catch(() => undefined);
-  begun[0]!.fail(Object.assign(new Error('Commit failed'), { commitError }));
-  await turn();
+  begun[0]!.fail(new Error('ENOSPC'));
   await turn();
   add('c');
   assert.deepEqual(said, ['a failed', 'b failed']);

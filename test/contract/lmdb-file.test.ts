@@ -266,4 +266,31 @@ inFolder('scattered rows lengthen the deadline of a commit, and neighbours do no
   assert.deepEqual(sizes, [10_001_000, 1000, 1000]);
 });
 
+for (const [when, blocks, advice] of [
+  ['the disk is full', 0, /the disk is full .* same directory/],
+  ['there is room again', 1e6, /full for a moment/],
+]) {
+  inFolder(`a short write is not taken for damage if ${when}`, async (dir) => {
+    const storage = new URL('../../src/adapters/lmdb-storage.js', import.meta.url);
+    const program = `
+      import fs from 'node:fs';
+      import { syncBuiltinESMExports } from 'node:module';
+      import { openLmdbStorage } from ${JSON.stringify(String(storage))};
+      const storage = openLmdbStorage(${JSON.stringify(dir)});
+      fs.statfsSync = () => ({ blocks: 1e6, bavail: ${blocks}, bsize: 4096 });
+      syncBuiltinESMExports();
+      const [key, value] = [Uint8Array.of(1), new Uint8Array(3_000_000)];
+      storage.commit([{ type: 'put', table: 'records', key, value }], ({ reason }) => {
+        fs.writeSync(1, reason);
+        process.exit();
+      });`;
+    // The limit cuts the write of the value short, as a full disk does.
+    const command = `ulimit -f 2048; exec "$0" --input-type=module -e "$1"`;
+    const options = { encoding: 'utf8', timeout: 20_000 };
+    const { stdout } = spawnSync('sh', ['-c', command, process.execPath, program], options);
+    assert.match(stdout, advice);
+    assert.doesNotMatch(stdout, /damaged|empty/);
+  });
+}
+
 files.run();
