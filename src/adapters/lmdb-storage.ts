@@ -28,6 +28,7 @@ import { Prefetcher } from './lmdb-prefetch.ts';
 import type { PrefetchedTable } from './lmdb-prefetch.ts';
 import { preloadTable } from './lmdb-preload.ts';
 import { once } from './once.ts';
+import { pageCacheRoomBytes } from './process-memory.ts';
 import { keepOwner, replaceFile } from './replace-file.ts';
 import { openSyncer, syncFile, syncFolder } from './sync-to-disk.ts';
 
@@ -46,6 +47,8 @@ const CLOSE_TIMEOUT_MS = 2000;
  * must stay one margin short of the end of the map, and the free space ends a second margin earlier.
  */
 const MAP_MARGIN_BYTES = 16 * 2 ** 20;
+/** Files that are read ahead may fill this share of the free memory, since the heap grows too. */
+const READ_AHEAD_SHARE = 3 / 4;
 
 const prefetcher = new Prefetcher();
 
@@ -222,6 +225,13 @@ const pagesOf = (stats: Stats): { readonly pages: number; readonly entries: numb
 });
 
 /**
+ * Whether the page cache has room for so many `copies` of the file. Its pages do not lie in key
+ * order, so otherwise those that were read ahead are dropped before their turn, again and again.
+ */
+export const fitsInMemory = (dataDir: string, copies = 1): boolean =>
+  copies * statSync(join(dataDir, FILE)).size <= READ_AHEAD_SHARE * pageCacheRoomBytes();
+
+/**
  * Lets `fill` copy the store of `dataDir` into an empty one in the folder `draft`, and replaces the
  * original with that. If anything fails before, the original stays.
  */
@@ -233,8 +243,9 @@ export const compactLmdbFile = async (
   const [path, copy] = [join(dataDir, FILE), join(draft, FILE)];
   const bytesBefore = statSync(path).size;
   mkdirSync(draft);
-  await withStorage(dataDir, 'read', (original) =>
-    withStorage(draft, 'fill', (empty) => fill(original, empty)),
+  await withStorage(dataDir, { purpose: 'read', readAhead: fitsInMemory(dataDir, 2) }, (original) =>
+    // The copy is written in key order, so reading ahead in it pays at any size.
+    withStorage(draft, { purpose: 'fill' }, (empty) => fill(original, empty)),
   );
   const bytesAfter = statSync(copy).size;
   replaceFile(copy, path);
@@ -243,10 +254,10 @@ export const compactLmdbFile = async (
 
 const withStorage = async (
   dataDir: string,
-  purpose: MapPurpose,
+  options: LmdbOptions,
   task: (storage: Storage) => Promise<void>,
 ): Promise<void> => {
-  const storage = openLmdbStorage(dataDir, { purpose });
+  const storage = openLmdbStorage(dataDir, options);
   try {
     await task(storage);
   } finally {

@@ -1,6 +1,6 @@
 /** Reports what the system and V8 say about the memory of this process. */
 import { readFileSync } from 'node:fs';
-import { totalmem } from 'node:os';
+import { freemem, totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 
 /** Returns the memory limit of the container or control group, if there is one. */
@@ -8,6 +8,13 @@ export const containerBytes = (): number | undefined => {
   // Without a limit, versions of Node.js say undefined, 0, or more than the machine has.
   const bytes = process.constrainedMemory();
   return bytes > 0 && bytes < totalmem() ? bytes : undefined;
+};
+
+/** Estimates how much of the files that this process reads can stay in the page cache. */
+export const pageCacheRoomBytes = (): number => {
+  // macOS does not count the present cache as free.
+  const freeBytes = process.platform === 'darwin' ? totalmem() / 2 : freemem();
+  return Math.min(freeBytes, (containerBytes() ?? Infinity) - residentBytes());
 };
 
 export const heapLimitBytes = (): number => getHeapStatistics().heap_size_limit;

@@ -3,7 +3,7 @@ import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { DataDirectoryError, lockDataDirectory } from '../adapters/data-lock.ts';
 import { problemOf } from '../adapters/lmdb-file.ts';
-import { compactLmdbFile, openLmdbStorage } from '../adapters/lmdb-storage.ts';
+import { compactLmdbFile, fitsInMemory, openLmdbStorage } from '../adapters/lmdb-storage.ts';
 import { nodeDigest } from '../adapters/node-digest.ts';
 import { carryMarks } from '../node/requests/replica/completeness.ts';
 import { liveRows } from '../node/storage/store/live-rows.ts';
@@ -25,7 +25,8 @@ export const verifyDataDirectory = async (
   seen?: PartitionSeen,
 ): Promise<StorageReport> =>
   withLock(dataDir, async () => {
-    const storage = underLog(dataDir, openLmdbStorage(dataDir, { purpose: 'read' }));
+    const file = openLmdbStorage(dataDir, { purpose: 'read', readAhead: fitsInMemory(dataDir) });
+    const storage = underLog(dataDir, file);
     try {
       return verifyStorage(storage, nodeDigest, seen);
     } finally {

@@ -1,0 +1,40 @@
+import * as assert from 'node:assert/strict';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { startNode } from '../../src/index.ts';
+import { compactDataDirectory, verifyDataDirectory } from '../../src/server/offline.ts';
+import { suite } from '../suite.ts';
+
+const offline = suite('work on a stopped node');
+
+/** Linux flags a mapping with `rr` if it does not read ahead in it. */
+const readsAhead = (path) => {
+  const [, mapping] = readFileSync('/proc/self/smaps', 'utf8').split(`${path}\n`);
+  return !/VmFlags:.*/.exec(mapping)[0].includes(' rr');
+};
+
+offline('verify and compact read ahead only if the file fits into memory', async () => {
+  if (process.platform !== 'linux') return;
+  const dataDir = mkdtempSync(join(tmpdir(), 'coterie-offline-'));
+  const { constrainedMemory } = process;
+  try {
+    {
+      await using node = await startNode({ dataDir, partitions: 4, logLevel: 'silent' });
+      await node.client().put('k', 'v');
+    }
+    for (const work of [verifyDataDirectory, compactDataDirectory]) {
+      for (const fits of [true, false]) {
+        process.constrainedMemory = () => (fits ? 0 : 2 ** 20);
+        let found;
+        await work(dataDir, () => (found ??= readsAhead(join(dataDir, 'coterie.mdb'))));
+        assert.equal(found, fits, work.name);
+      }
+    }
+  } finally {
+    process.constrainedMemory = constrainedMemory;
+    rmSync(dataDir, { recursive: true });
+  }
+});
+
+offline.run();
