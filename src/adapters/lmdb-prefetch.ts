@@ -2,6 +2,7 @@
  * Brings rows of LMDB into the page cache on libuv's threads, and tells by the major faults of the
  * process whether that is needed. All stores of a process share the threads, and so one prefetcher.
  */
+import { randomBytes } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import { clearInterval, setImmediate, setInterval } from 'node:timers';
 import { once } from './once.ts';
@@ -20,8 +21,12 @@ const THREADS = Math.max(1, (Number(process.env['UV_THREADPOOL_SIZE']) || 4) - 2
 const BATCH = { min: 16, max: 1024 } as const;
 /** Beyond this queue length the oldest prefetch is skipped, since its caller has given up. */
 const WAITING_MAX = 8192;
-/** The threads count as stuck after this long without a page fault or a finished batch. */
-const SILENCE_MS = 50;
+const LOOK_EVERY_MS = 50;
+/**
+ * The threads count as stuck after so many looks without a page fault or a finished batch. If the
+ * pool has a free thread, the batches have begun and wait for the disk, as the main thread would.
+ */
+const SILENT_LOOKS_MAX = { busyPool: 1, slowDisk: 40 } as const;
 /** Each major fault allows `perFault` more prefetches, so they stop once few need the disk. */
 const PREFETCHES = { perFault: 100, savedMax: 10_000 } as const;
 /** While the file seems to be cached, `isCold` counts faults at most this often. */
@@ -37,6 +42,9 @@ export class Prefetcher {
   readonly #batches = new Set<readonly Prefetch[]>();
   #timer: NodeJS.Timeout | undefined;
   #hasAdvanced = false;
+  #silentLooks = 0;
+  /** Whether a job that needs a thread, but no disk, is still in the pool. */
+  #isProbing = false;
   /** While the threads are stuck, callers read without a prefetch. */
   #isStuck = false;
   #faults: number;
@@ -73,7 +81,7 @@ export class Prefetcher {
     this.#waiting.unshift(...first.filter((each) => each.table !== table));
     if (this.#batches.size === 0) this.#hasAdvanced = true;
     this.#batches.add(batch);
-    this.#timer ??= setInterval(this.#look, SILENCE_MS).unref();
+    this.#timer ??= setInterval(this.#look, LOOK_EVERY_MS).unref();
     const keys = batch.flatMap((each) => each.keys);
     table.prefetch(keys, () => {
       this.#batches.delete(batch);
@@ -86,14 +94,17 @@ export class Prefetcher {
 
   readonly #look = (): void => {
     this.#count();
-    const isSilent = !this.#hasAdvanced;
+    this.#silentLooks = this.#hasAdvanced ? 0 : this.#silentLooks + 1;
     this.#hasAdvanced = false;
     if (this.#batches.size === 0) {
       clearInterval(this.#timer);
       this.#timer = undefined;
-    } else if (isSilent) {
+    } else if (this.#silentLooks >= SILENT_LOOKS_MAX[this.#isProbing ? 'busyPool' : 'slowDisk']) {
       this.#isStuck = true;
       for (const { done } of [...this.#batches, this.#waiting.splice(0)].flat()) done();
+    } else if (!this.#isProbing) {
+      this.#isProbing = true;
+      randomBytes(1, () => (this.#isProbing = false));
     }
   };
 

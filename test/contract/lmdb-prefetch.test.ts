@@ -1,5 +1,8 @@
 import * as assert from 'node:assert/strict';
+import crypto from 'node:crypto';
+import { syncBuiltinESMExports } from 'node:module';
 import { Prefetcher } from '../../src/adapters/lmdb-prefetch.ts';
+import { holdThreads } from '../busy-pool.ts';
 import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 
@@ -36,18 +39,37 @@ prefetching(
   },
 );
 
-prefetching('callers read by themselves while the threads do not get to them', async () => {
-  let faults = 0;
-  const prefetcher = new Prefetcher(() => faults);
+/** Returns how often a prefetcher looks at threads that make no progress, before it gives them up. */
+const looksUntilStuck = async () => {
+  let counts = 0;
+  const prefetcher = new Prefetcher(() => Math.min(1, counts++));
   const underWay = [];
   const table = { prefetch: (_, done) => underWay.push(done) };
-  let ended = 0;
-  faults += 1;
-  for (let at = 0; at < 5; at++) prefetcher.prefetch(table, KEYS, () => ended++);
-  await eventually('all have ended', () => ended === 5);
+  const endedAt = [];
+  for (let at = 0; at < 5; at++) prefetcher.prefetch(table, KEYS, () => endedAt.push(counts - 1));
+  await eventually('all have ended', () => endedAt.length === 5);
   assert.equal(prefetcher.isCold(), false);
   for (const done of underWay) done();
-  assert.deepEqual([ended, prefetcher.isCold()], [5, true]);
+  assert.deepEqual([endedAt.length, prefetcher.isCold()], [5, true]);
+  return endedAt[0];
+};
+
+prefetching('callers read by themselves while the threads do not get to them', async () => {
+  const release = holdThreads();
+  assert.equal(await looksUntilStuck().finally(release), 2);
+});
+
+prefetching('they wait much longer for a throttled disk', async () => {
+  const { randomBytes } = crypto;
+  // This pool answers at once, however busy the machine is.
+  crypto.randomBytes = (_, done) => done();
+  syncBuiltinESMExports();
+  try {
+    assert.equal(await looksUntilStuck(), 41);
+  } finally {
+    crypto.randomBytes = randomBytes;
+    syncBuiltinESMExports();
+  }
 });
 
 prefetching.run();
