@@ -46,6 +46,7 @@ const filledDisk = async (how: Written): Promise<Disk> => {
   const view = new RingView(self, nodeDigest, ring);
   const store: RecordStore = new RecordStore({
     storage,
+    clock,
     digest: nodeDigest,
     trace,
     ring: view,

@@ -33,7 +33,7 @@ const PREFETCHES = { perFault: 100, savedMax: 10_000 } as const;
 const COUNT_EVERY_MS = 10;
 
 /** Windows counts faults that need no disk as major ones. */
-const majorFaults = (): number =>
+export const majorFaults = (): number =>
   process.platform === 'win32' ? 0 : process.resourceUsage().majorPageFault;
 
 export class Prefetcher {

@@ -24,7 +24,7 @@ import { commitFailureOf } from './lmdb-failure.ts';
 import { fillUp, problemOf, refuseDamagedFile } from './lmdb-file.ts';
 import { openMapped } from './lmdb-map.ts';
 import type { MapPurpose } from './lmdb-map.ts';
-import { Prefetcher } from './lmdb-prefetch.ts';
+import { Prefetcher, majorFaults } from './lmdb-prefetch.ts';
 import type { PrefetchedTable } from './lmdb-prefetch.ts';
 import { preloadTable } from './lmdb-preload.ts';
 import { once } from './once.ts';
@@ -144,6 +144,7 @@ export const openLmdbStorage = (
         throw failedRead(error);
       }
     },
+    diskReads: majorFaults,
     isCold: () => prefetcher.isCold(),
     prefetch: (name, keys, done) =>
       prefetcher.prefetch(prefetched.get(name)!, keys, () => isClosing || done()),

@@ -100,6 +100,8 @@ export type Storage = {
   get(table: StorageTable, key: Uint8Array): Uint8Array | undefined;
   /** Copies of committed entries, in ascending byte order unless `reverse` is set. */
   range(table: StorageTable, range: StorageRange): readonly StorageEntry[];
+  /** A count that grows whenever a read has to wait for the disk. */
+  diskReads?(): number;
   /** Whether reads have lately had to wait for the disk. Present if `prefetch` is. */
   isCold?(): boolean;
   /**

@@ -94,6 +94,7 @@ const LONG: readonly string[] = [
   'sim/backup-stories',
   'sim/behind-stories',
   'sim/catch-up-stories',
+  'sim/cold-bulk-stories',
   'sim/cold-stories',
   'sim/collection-stories',
   'sim/degraded-stories',

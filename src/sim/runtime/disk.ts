@@ -87,6 +87,7 @@ export class SimDisk {
     const prefetched = new Set<string>();
     let isClosed = false;
     let lastDue = 0;
+    let diskReads = 0;
     const endOldest = (): void => {
       if (this.faults.isPoolBusy === true) return void clock.setTimeout(endOldest, POOL_POLL_MS);
       const oldest = life.underWay.shift();
@@ -119,6 +120,7 @@ export class SimDisk {
           this.coldGets.push({ table, name });
         return this.#table(table).get(name)?.slice();
       },
+      diskReads: () => (this.faults.readMs === undefined ? diskReads : ++diskReads),
       isCold: () => this.faults.readMs !== undefined,
       prefetch: (table, keys, done) => {
         const [least, most] = this.faults.readMs ?? [0, 0];

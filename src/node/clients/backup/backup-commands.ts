@@ -29,6 +29,7 @@ import type { Phases } from '../../runtime/ring/phases.ts';
 import type { RingView } from '../../runtime/ring/ring-view.ts';
 import type { RecordStore } from '../../storage/store/record-store.ts';
 import { KEY_AT, keyOfRingKey } from '../../storage/rows/stored.ts';
+import { coldRestMsNow, stepLengthNow } from '../../repair/streaming/stream-pace.ts';
 import { BackupPace } from './backup-pace.ts';
 import { entryPageOf } from './entry-pages.ts';
 import type { PageRange } from './entry-pages.ts';
@@ -59,6 +60,7 @@ const READ_ROWS_MAX = 32;
 export const backupCommands = (parts: BackupParts): AdminCommands => {
   const { self, ring, store, completeness, config, admission, clock } = parts;
   const pace = new BackupPace(parts);
+  const inStep = <T>(read: () => T): T => store.steps.run(stepLengthNow(parts), read);
   // An older command asks the owners in turn, and each of them rests while it waits for the others.
   let answeredAtMs = 0;
   return {
@@ -97,10 +99,8 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
       const range = rangeArgument(parts, args);
       const bytesMax = uintArgument(args, 'bytesMax', undefined, 1) ?? Infinity;
       const begunAtMs = clock.monotonicMs();
-      const { used, weight, ...page } = entryPageOf(
-        parts,
-        range,
-        Math.min(bytesMax, pace.pageBytes),
+      const { used, weight, ...page } = inStep(() =>
+        entryPageOf(parts, range, Math.min(bytesMax, pace.pageBytes)),
       );
       const features = featuresOfReader(parts.features.enabled, used);
       checkReader(args, features);
@@ -118,7 +118,7 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
       const partition = partitionArgument(parts, args);
       const after = bytesArgument(args, 'after');
       const begunAtMs = clock.monotonicMs();
-      const page = pageOf(parts, partition, after);
+      const page = inStep(() => pageOf(parts, partition, after));
       // After the page: a damaged row in it is left out, and the partition complete no more.
       const standing = standingOf(parts, partition);
       const used = page.rows.flatMap(([key, record]) => featuresUsedBy(keyOfItem(key), record));
@@ -136,7 +136,8 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
     /** The next page of those segments of a large collection that this node still has. */
     'backup.segments': (args, answer) => {
       const key = keyOfItem(args['key'], 'the argument key');
-      answer({ node: self, segments: store.segments.read(key, idsOf(args), PAGE_BYTES) });
+      const segments = inStep(() => store.segments.read(key, idsOf(args), PAGE_BYTES));
+      admission.afterRest(coldRestMsNow(parts), () => answer({ node: self, segments }));
     },
   };
 };
@@ -195,6 +196,7 @@ const pageOf = (
     }
     if (next === undefined) return { rows };
     from = next;
+    if (store.steps.isOver) break;
   }
   return { rows, next: from };
 };

@@ -5,9 +5,9 @@
  */
 import { NOTHING_CARRIED } from '../../../core/load/admission.ts';
 import type { DeskParts } from '../../requests/background/desk-parts.ts';
-import { pageBytesNow } from '../../repair/streaming/stream-pace.ts';
+import { coldRestMsNow, pageBytesNow } from '../../repair/streaming/stream-pace.ts';
 
-type PaceParts = Pick<DeskParts, 'admission' | 'clock' | 'config' | 'ring'>;
+type PaceParts = Pick<DeskParts, 'admission' | 'clock' | 'config' | 'ring' | 'store'>;
 
 export class BackupPace {
   readonly #parts: PaceParts;
@@ -40,7 +40,7 @@ export class BackupPace {
       Math.max(this.#floorAtMs, begunAtMs) + (1000 * weight) / this.#floor,
       nowMs + config.admission.restMaxMs,
     );
-    return Math.min(restMs, Math.max(0, this.#floorAtMs - nowMs));
+    return Math.min(restMs, Math.max(coldRestMsNow(this.#parts), this.#floorAtMs - nowMs));
   }
 
   get #floor(): number {

@@ -182,10 +182,10 @@ export class ScrubService implements ScrubPorts {
   }
 
   checkSlice(cursor: ScrubCursor, partitionsLeft: number): void {
-    const { admission, clock, trace, tell } = this.#dependencies;
+    const { admission, clock, store, trace, tell } = this.#dependencies;
     admission.begin('scrub');
     const rowsBefore = this.#found.rows;
-    const next = this.#check({ cursor, partitionsLeft });
+    const next = store.steps.run('short', () => this.#check({ cursor, partitionsLeft }));
     this.#rowsOfLastSlice = this.#found.rows - rowsBefore;
     this.#partitionsLeft = next?.partitionsLeft;
     if (next !== undefined) {
@@ -246,6 +246,7 @@ export class ScrubService implements ScrubPorts {
         this.#removeMisplaced(store.audit.beyond(ROWS_PER_SLICE.value));
         return undefined;
       }
+      if (work > 0 && store.steps.isOver) break;
       // `continueLargeLeaf` may have finished it since the last slice.
       if (isWithinLeaf && store.audit.counts.of({ partition, leaf }) === undefined) {
         [leaf, isWithinLeaf] = [leaf + 1, false];

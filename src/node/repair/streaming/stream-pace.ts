@@ -1,16 +1,18 @@
 /**
  * When the next page may be asked for. Clients come first, on both nodes (paper § 6.5). Partitions move
- * at a floor rate even so, unless clients are overloaded. Those that are short of a copy have another
- * floor, which never gives way. An operator's limits always hold.
+ * at a floor rate even so, unless clients are overloaded. That floor leaves them half of the time of a
+ * node whose reads are cold. Partitions that are short of a copy have another floor, which never gives
+ * way. An operator's limits always hold.
  */
 import type { NodeId } from '../../../core/base/ids.ts';
 import { NOTHING_CARRIED } from '../../../core/load/admission.ts';
 import type { StreamLimit } from '../../../core/load/stream-report.ts';
 import type { DeskParts } from '../../requests/background/desk-parts.ts';
 import { batchBytesThatFit } from '../../runtime/config/config-checks.ts';
+import type { StepLength } from '../../storage/rows/read-steps.ts';
 import type { PageSize } from './stream.ts';
 
-type PaceParts = Pick<DeskParts, 'admission' | 'clock' | 'config'>;
+type PaceParts = Pick<DeskParts, 'admission' | 'clock' | 'config' | 'store'>;
 
 export type PagePaced = PageSize & {
   readonly source: NodeId;
@@ -19,6 +21,7 @@ export type PagePaced = PageSize & {
   readonly heldMs: number;
   /** The rest that the source asks for. */
   readonly sourceRestMs: number;
+  readonly sourceColdRestMs: number;
   readonly isShortOfCopy: boolean;
 };
 
@@ -28,7 +31,10 @@ const SHARE_AMONG_CLIENTS = 1 / 4;
 const ROWS_PER_PAUSE = 128;
 
 /** The largest page that this node reads or takes now. */
-export const pageBytesNow = ({ admission, config }: Omit<PaceParts, 'clock'>): number => {
+export const pageBytesNow = ({
+  admission,
+  config,
+}: Pick<PaceParts, 'admission' | 'config'>): number => {
   const { pageBytes, windowPages, bytesPerSecondMax } = config.streams;
   return Math.ceil(
     Math.min(
@@ -41,11 +47,20 @@ export const pageBytesNow = ({ admission, config }: Omit<PaceParts, 'clock'>): n
   );
 };
 
+/** Missing copies would not reach their floor in short steps, each of which costs a round trip. */
+export const stepLengthNow = ({ admission }: PaceParts, isShortOfCopy = false): StepLength =>
+  admission.isAlone || isShortOfCopy ? 'long' : 'short';
+
+/** The rest after cold reads, which the floor of moves and backups does not shorten, ms. */
+export const coldRestMsNow = ({ admission, clock, store }: PaceParts): number =>
+  admission.isAlone ? 0 : Math.max(0, store.steps.restedAtMs - clock.monotonicMs());
+
 export class StreamPace {
   readonly #parts: PaceParts;
   /** When this node has rested enough for its clients, and when each source has. */
   #restedAtMs = -Infinity;
   readonly #sourceRestedAtMs = new Map<NodeId, number>();
+  readonly #sourceColdRestedAtMs = new Map<NodeId, number>();
   /** When the pages so far are within the floor rate, and within the operator's limits. */
   #floorAtMs = -Infinity;
   #allowedAtMs = -Infinity;
@@ -76,7 +91,8 @@ export class StreamPace {
   nextPageAtMs(source: NodeId, isShortOfCopy: boolean): number {
     const restedAtMs = Math.max(this.#restedAtMs, this.#sourceRestedAtMs.get(source) ?? -Infinity);
     const floorAtMs = this.#hasFloor(isShortOfCopy) ? this.#floorAtMs : Infinity;
-    return Math.max(this.#allowedAtMs, Math.min(restedAtMs, floorAtMs));
+    const coldAtMs = isShortOfCopy ? -Infinity : this.#coldRestedAtMs(source);
+    return Math.max(this.#allowedAtMs, Math.min(restedAtMs, Math.max(floorAtMs, coldAtMs)));
   }
 
   /** The size of the next page. Small steps would not reach the floor rate. */
@@ -106,6 +122,7 @@ export class StreamPace {
     this.#needsRests = this.#restedAtMs > nowMs;
     const sourceRestMs = Math.min(page.sourceRestMs, config.admission.restMaxMs);
     this.#sourceRestedAtMs.set(source, nowMs + sourceRestMs);
+    this.#sourceColdRestedAtMs.set(source, nowMs + page.sourceColdRestMs);
     const atFloorMs = msFor(bytes, this.#floorOf(page.isShortOfCopy));
     // Of what came faster than the floor, no more than a window is made up for by rest.
     const aheadMsMax = config.streams.windowPages * atFloorMs;
@@ -119,6 +136,12 @@ export class StreamPace {
     const nextMs = this.nextPageAtMs(source, page.isShortOfCopy);
     if (nextMs <= nowMs) this.#limit = 'capacity';
     else this.#limit = nextMs === this.#allowedAtMs ? 'settings' : 'clients';
+  }
+
+  /** This node reads too, to name the rows that it has. */
+  #coldRestedAtMs(source: NodeId): number {
+    const { restedAtMs } = this.#parts.store.steps;
+    return Math.max(restedAtMs, this.#sourceColdRestedAtMs.get(source) ?? -Infinity);
   }
 
   #hasFloor(isShortOfCopy: boolean): boolean {

@@ -14,7 +14,7 @@ import type { NodeBasics } from '../../runtime/capability/capability.ts';
 import type { RowRange, SortedRows } from '../../storage/rows/sorted-rows.ts';
 import { placeOf } from '../../storage/rows/stored.ts';
 import { encodePage } from './page.ts';
-import { pageBytesNow } from './stream-pace.ts';
+import { coldRestMsNow, pageBytesNow, stepLengthNow } from './stream-pace.ts';
 
 export type SourceParts = DeskParts & Pick<NodeBasics, 'events'>;
 
@@ -31,7 +31,7 @@ export const answerStreamQuestion = (
 ): void => {
   if (!agrees(parts, question)) reply({ type: 'stream.refused', request: question.request });
   else if (question.type === 'compare') answerComparison(parts, question, reply);
-  else reply(pageFor(parts, question));
+  else answerPage(parts, question, reply);
 };
 
 /** C3: both sides see the same register and history. */
@@ -54,6 +54,12 @@ const answerComparison = (parts: DeskParts, question: Question<'compare'>, reply
       reply({ type: 'compared', request, complete, generation, root, leaves });
     } else reply({ type: 'stream.refused', request });
   });
+};
+
+const answerPage = (parts: SourceParts, question: Question<'page.ask'>, reply: Reply): void => {
+  const length = stepLengthNow(parts, question.isShortOfCopy ?? true);
+  const answer = parts.store.steps.run(length, () => pageFor(parts, question));
+  reply(answer.type === 'page' ? { coldRestMs: coldRestMsNow(parts), ...answer } : answer);
 };
 
 const pageFor = (parts: SourceParts, question: Question<'page.ask'>): StreamAnswer => {

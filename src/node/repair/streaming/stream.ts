@@ -98,11 +98,20 @@ export class Stream {
     trace.log(resumed ? 'info' : 'debug', 'stream.started', { partition, peer: source, resumed });
   }
 
-  pageQuestion(request: number, bytesMax: number): StreamQuestion {
+  pageQuestion(request: number, bytesMax: number, isShortOfCopy: boolean): StreamQuestion {
     const { view, sourceGeneration: generation } = this.#basis;
     const { hashes: known, until } = (this.#known ??= this.#readKnown(bytesMax));
     const range = { partition: this.partition, runs: this.#runs, after: this.#after, until };
-    return { type: 'page.ask', request, view, generation, bytesMax, known, ...range };
+    return {
+      type: 'page.ask',
+      request,
+      view,
+      generation,
+      bytesMax,
+      known,
+      isShortOfCopy,
+      ...range,
+    };
   }
 
   /** Buffers the rows of a page together with the cursor; undefined if it has to be asked again. */

@@ -16,7 +16,7 @@ import type { Cursors } from './cursors.ts';
 import type { Pull, Pulls, StreamTally } from './pulls.ts';
 import type { Rebuild } from './rebuild.ts';
 import { SourceLink } from './source-link.ts';
-import { StreamPace } from './stream-pace.ts';
+import { StreamPace, stepLengthNow } from './stream-pace.ts';
 import { StreamProgress } from './stream-progress.ts';
 import { StreamQueue } from './stream-queue.ts';
 import { Stream } from './stream.ts';
@@ -179,8 +179,9 @@ export class Streams implements StreamsPorts {
     tally.rows += size.rows;
     if (size.rows === 0) tally.emptyPages += 1;
     const isShortOfCopy = this.#isShortOfCopy(open);
-    const [heldMs, sourceRestMs] = [clock.monotonicMs() - heardAtMs, answer.restMs];
-    this.#pace.charge({ ...size, source, askedAtMs, heldMs, sourceRestMs, isShortOfCopy });
+    const heldMs = clock.monotonicMs() - heardAtMs;
+    const rests = { sourceRestMs: answer.restMs, sourceColdRestMs: answer.coldRestMs ?? 0 };
+    this.#pace.charge({ ...size, ...rests, source, askedAtMs, heldMs, isShortOfCopy });
     const { partitions } = ring.inForce;
     const from = after === undefined ? 0 : reachOf(after, partitions);
     const to = answer.next === undefined ? 1 : reachOf(answer.next, partitions);
@@ -255,7 +256,7 @@ export class Streams implements StreamsPorts {
   }
 
   #askForPages(nowMs: number): void {
-    const { config, nextNumber, send } = this.#parts;
+    const { config, nextNumber, send, store } = this.#parts;
     const paging = [...this.#open.values()].flatMap(({ stream, phase }) =>
       phase.name === 'paging' ? [stream.source] : [],
     );
@@ -277,7 +278,10 @@ export class Streams implements StreamsPorts {
       );
       const request = nextNumber();
       open.phase = { name: 'paging', ...this.#questionTo(source, request, bytesMax, nowMs) };
-      send(source, open.stream.pageQuestion(request, bytesMax));
+      const question = store.steps.run(stepLengthNow(this.#parts, isShortOfCopy), () =>
+        open.stream.pageQuestion(request, bytesMax, isShortOfCopy),
+      );
+      send(source, question);
     }
   }
 

@@ -60,6 +60,8 @@ export type Admission = {
     reply: (answer: A) => void,
     begunAtMs?: number,
   ): (answer: A) => void;
+  /** Calls `reply` after `restMs`, unless the node stops before. */
+  afterRest(restMs: number, reply: () => void): void;
 };
 
 type Ledger = {
@@ -225,13 +227,17 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
     const { clock } = this.#parts;
     return (answer) => {
       const restMs = this.charge(task, carried(answer), clock.monotonicMs() - begunAtMs);
-      if (restMs === 0) return reply(answer);
-      const timer = clock.setTimeout(() => {
-        this.#resting.delete(timer);
-        reply(answer);
-      }, restMs);
-      this.#resting.add(timer);
+      this.afterRest(restMs, () => reply(answer));
     };
+  }
+
+  afterRest(restMs: number, reply: () => void): void {
+    if (restMs === 0) return reply();
+    const timer = this.#parts.clock.setTimeout(() => {
+      this.#resting.delete(timer);
+      reply();
+    }, restMs);
+    this.#resting.add(timer);
   }
 
   isActive(task: BackgroundTask): boolean {

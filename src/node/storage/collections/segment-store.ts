@@ -156,9 +156,9 @@ export class SegmentStore {
     return [...idsOf(this.#dependencies.open(key).held)].filter((id) => !named.has(id));
   }
 
-  /** Those of the segments that this node has, up to the one that reaches `bytesMax`. */
+  /** Those of the segments that this node has, up to the one that reaches `bytesMax` or ends the step. */
   read(key: Key, ids: readonly SegmentId[], bytesMax: number): readonly Uint8Array[] {
-    const { open, endOfTurn, damaged } = this.#dependencies;
+    const { open, endOfTurn, damaged, steps } = this.#dependencies;
     const found: Uint8Array[] = [];
     const missing: SegmentId[] = [];
     let bytes = 0;
@@ -167,7 +167,7 @@ export class SegmentStore {
       if (segment === undefined) missing.push(id);
       else found.push(segment);
       bytes += segment?.length ?? 0;
-      if (bytes >= bytesMax) break;
+      if (bytes >= bytesMax || (bytes > 0 && steps.isOver)) break;
     }
     const named = missing.length === 0 ? NO_IDS : idsOf(open(key).held);
     // The caller may have the record open, so it is given up later.

@@ -14,7 +14,6 @@ import type { Forest } from './forest.ts';
 import type { LeafParts } from '../rows/leaf-rows.ts';
 import {
   Row,
-  eachEntry,
   hashOfRecord,
   hashOfRow,
   isRecordKey,
@@ -72,7 +71,7 @@ export class Audit {
    * `unfound`: a key that a read has just missed. Its row counts as lost, even if it is met here.
    */
   look(partition: PartitionId, leaf: number, workMax: number, unfound?: Key): Findings {
-    const { storage, digest, ring, memtable } = this.#parts;
+    const { steps, digest, ring, memtable } = this.#parts;
     const { partitions } = ring.inForce;
     const resumed = this.counts.of({ partition, leaf });
     const leaves = new Map<number, LeafCount>();
@@ -88,15 +87,16 @@ export class Audit {
     /** The name at which a large leaf was left. */
     let leftAt: Uint8Array | undefined;
     const bounds = within(this.#from(partition, leaf), resumed?.after);
-    for (const { key: name, value } of eachEntry(storage, 'records', bounds, PAGE.value)) {
+    for (const { key: name, value } of steps.records(bounds, PAGE.value)) {
       const at = leafOf(positionOfRecordKey(name), partitions);
       const inPlace = this.#isInPlace(name);
       // A damaged page can lead to sound rows of another place, which must not be removed.
       if (inPlace && (placeOf(name, partitions).partition !== partition || at < leaf)) continue;
       if (inPlace && at === last.leaf && isLargeLeaf(this.#parts, work - last.work))
         leftAt = last.name;
+      const isEnough = work >= workMax || (work > 0 && steps.isOver);
       // Any other leaf is read to its end: its hash covers all its rows.
-      if (leftAt !== undefined || (inPlace && work >= workMax && at !== last.leaf)) {
+      if (leftAt !== undefined || (inPlace && isEnough && at !== last.leaf)) {
         next = at;
         break;
       }

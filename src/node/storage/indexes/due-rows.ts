@@ -57,7 +57,13 @@ export class DueRows {
   }
 
   step(step: DueStep): void {
-    for (let weight = 0; weight < STEP_ROWS.value && !this.isDone;) weight += this.#readPage(step);
+    const { steps } = this.#dependencies;
+    steps.run('short', () => {
+      for (let weight = 0; weight < STEP_ROWS.value && !this.isDone;) {
+        weight += this.#readPage(step);
+        if (steps.isOver) return;
+      }
+    });
   }
 
   /** Returns the weight of the page. */

@@ -116,6 +116,7 @@ export const withWriteLog = (
     loggedBytes: () => log.heldBytes,
     waitsForThread: () => base.waitsForThread?.() === true,
     ...(base.writing === undefined ? {} : { writing: () => base.writing!() }),
+    diskReads: () => base.diskReads?.() ?? 0,
     birthmark: () => base.birthmark(),
     usage: () => base.usage(),
     ...(base.pages === undefined

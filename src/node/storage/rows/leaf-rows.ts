@@ -64,7 +64,7 @@ export const rowsOfLeaves = (
     for (const [{ key: name, value }, row] of cursor.stored(bounds)) {
       const leaf = leafOf(name, partitions, POSITION_AT);
       if (leaf > begun.leaf) {
-        if (work >= rowsMax) return Math.min(count, leaf - first);
+        if (isEnough(parts, work, rowsMax)) return Math.min(count, leaf - first);
         begun = { leaf, work, entries: entries.length };
       }
       if (isLargeLeaf(parts, work - begun.work)) {
@@ -77,7 +77,7 @@ export const rowsOfLeaves = (
     }
     return count;
   };
-  while (looked < leaves.length && work < rowsMax && !isNextLarge) {
+  while (looked < leaves.length && !isEnough(parts, work, rowsMax) && !isNextLarge) {
     looked += readRun(leaves[looked]!, runLength(leaves, looked));
   }
   const wanted = new Set(leaves.slice(0, looked));
@@ -96,12 +96,16 @@ export const rowsOfSpan = (parts: RowParts, span: Span, rowsMax: number): SpanRo
   for (const [{ key: name, value }, row] of cursor.stored(bounds)) {
     if (row !== undefined) entries.push(hashed(row));
     work += workOf(value);
-    if (work < rowsMax) continue;
+    if (!isEnough(parts, work, rowsMax)) continue;
     last = name;
     break;
   }
   return { ...hashesOf(entries, cursor.buffered(upTo(bounds, last))), last };
 };
+
+/** A caller that sets no limit needs all rows, however long they take. */
+const isEnough = ({ steps }: RowParts, work: number, rowsMax: number): boolean =>
+  work >= rowsMax || (work > 0 && rowsMax < Infinity && steps.isOver);
 
 /** Only this is kept of a row, since its values may be large. */
 type Hashed = readonly [Key, bigint | 'corrupt'];

@@ -30,8 +30,8 @@ const PAGE_BYTES = knob('records.pageBytes', 4 * 2 ** 20, [1, 500]);
 const GROUP_AT = KEY_AT + PACKED_HEAD_BYTES;
 
 /**
- * Looks at up to `limit` records after a ring key, fewer if they are large, and gives those whose
- * key begins with `prefix`. The others are neither checked nor decoded.
+ * Looks at up to `limit` records after a ring key, fewer if they are large or cold, and gives those
+ * whose key begins with `prefix`. The others are neither checked nor decoded.
  */
 export const pageOf = (
   parts: RowParts,
@@ -68,7 +68,7 @@ export const rowsWithin = (
   for (const [{ key: name, value }, row] of cursor.stored(bounds)) {
     if (row !== undefined) stored.push(row);
     bytes += value.length;
-    if (++count < limit && bytes < PAGE_BYTES.value) continue;
+    if (++count < limit && bytes < PAGE_BYTES.value && !parts.steps.isOver) continue;
     last = name;
     break;
   }
@@ -106,6 +106,7 @@ export const someOf = (
   if (cursor.buffered(() => true).some(isEnoughWith)) return found;
   for (const [, row] of cursor.stored(partitionRange(partition))) {
     if (row !== undefined && isEnoughWith(row)) break;
+    if (found.length > 0 && parts.steps.isOver) break;
   }
   return found;
 };

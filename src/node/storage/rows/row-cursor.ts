@@ -10,7 +10,8 @@ import type { Digest } from '../../../ports/digest.ts';
 import type { Storage, StorageEntry } from '../../../ports/storage.ts';
 import type { RingView } from '../../runtime/ring/ring-view.ts';
 import type { Memtable } from './memtable.ts';
-import { decodeStored, eachEntry, isRecordKey, keyOfRecordKey, placeOf } from './stored.ts';
+import type { ReadSteps } from './read-steps.ts';
+import { decodeStored, isRecordKey, keyOfRecordKey, placeOf } from './stored.ts';
 import type { Bounds, Place, Row, Slot } from './stored.ts';
 
 /** Where the records of this node lie, buffered or stored. */
@@ -19,6 +20,7 @@ export type RowParts = {
   readonly digest: Digest;
   readonly ring: RingView;
   readonly memtable: Memtable;
+  readonly steps: ReadSteps;
 };
 
 export type FoundRow = Slot & { readonly held: Row | 'corrupt' };
@@ -49,13 +51,7 @@ export class RowCursor {
    * removed, unwanted or given already. The first read takes `first` rows, and later ones more.
    */
   *stored(bounds: Bounds, first?: number): Generator<[StorageEntry, FoundRow | undefined]> {
-    for (const entry of eachEntry(
-      this.#parts.storage,
-      'records',
-      bounds,
-      READ_ROWS_MAX.value,
-      first,
-    )) {
+    for (const entry of this.#parts.steps.records(bounds, READ_ROWS_MAX.value, first)) {
       yield [entry, this.#rowOf(entry)];
     }
   }

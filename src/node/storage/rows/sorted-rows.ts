@@ -32,8 +32,8 @@ export const weightOf = ({ key, value }: StorageEntry): number =>
   key.length + fullSizeOfRow(value) + ROW_OVERHEAD_BYTES;
 
 /**
- * Reads until the rows weigh `weightMax`, and one at least. A buffered change replaces the stored
- * row of its key. A key that is only in the buffer is left out.
+ * Reads until the rows weigh `weightMax` or the step is over, and one at least. A buffered change
+ * replaces the stored row of its key. A key that is only in the buffer is left out.
  */
 export const sortedRows = (parts: RowParts, range: RowRange, weightMax: number): SortedRows => {
   const slots: Slot[] = [];
@@ -45,7 +45,7 @@ export const sortedRows = (parts: RowParts, range: RowRange, weightMax: number):
     for (const [entry, row] of cursor.stored(bounds, fitting)) {
       if (row !== undefined) slots.push(row);
       weight += weightOf(entry);
-      if (weight >= weightMax) return { slots, weight, last: entry.key };
+      if (weight >= weightMax || parts.steps.isOver) return { slots, weight, last: entry.key };
     }
   }
   return { slots, weight, last: undefined };

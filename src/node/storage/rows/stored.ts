@@ -190,7 +190,7 @@ export const within = (bounds: Bounds, after?: Uint8Array, until?: Uint8Array): 
 
 /** The committed entries within bounds, read page by page, so that no snapshot stays open. */
 export function* eachEntry(
-  storage: Storage,
+  storage: Pick<Storage, 'range'>,
   table: StorageTable,
   bounds: Bounds,
   pageMax = PAGE.value,

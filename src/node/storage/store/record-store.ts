@@ -14,6 +14,7 @@ import type { SortRange } from '../../../core/base/sort-range.ts';
 import { NO_HASH } from '../../../core/merkle/merkle.ts';
 import { excessFromIn, nextExpiryIn } from '../../../core/record/record-bytes.ts';
 import { withoutExpired } from '../../../core/record/record.ts';
+import type { Clock } from '../../../ports/clock.ts';
 import type { Digest } from '../../../ports/digest.ts';
 import type { Storage, StorageOp } from '../../../ports/storage.ts';
 import type { Trace } from '../../../ports/trace.ts';
@@ -32,6 +33,7 @@ import type { LeafParts, LeafRows, Span, SpanRows } from '../rows/leaf-rows.ts';
 import { Memtable } from '../rows/memtable.ts';
 import type { Layer } from '../rows/memtable.ts';
 import { passedTimeOps } from '../meta/passed-time.ts';
+import { ReadSteps } from '../rows/read-steps.ts';
 import { pageOf, someOf } from '../rows/record-pages.ts';
 import type { KeyHash, Most, RecordPage, Sieve } from '../rows/record-pages.ts';
 import type { RingView } from '../../runtime/ring/ring-view.ts';
@@ -62,6 +64,7 @@ import type { SegmentOptions } from '../collections/segment-store.ts';
 
 export type RecordStoreParts = {
   readonly storage: Storage;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly digest: Digest;
   readonly trace: Trace;
   readonly ring: RingView;
@@ -110,6 +113,7 @@ export class RecordStore {
   readonly forest: Forest;
   readonly index: DueIndex;
   readonly audit: Audit;
+  readonly steps: ReadSteps;
   readonly sweep: ExpirySweep = new ExpirySweep(this, (key) => this.#parts.expired?.(key));
   readonly #parts: RecordStoreParts;
   readonly #memtable = new Memtable();
@@ -133,7 +137,8 @@ export class RecordStore {
     this.forest = new Forest(parts.storage);
     this.index = new DueIndex({ ...parts, forest: this.forest });
     this.hints = new HintStore(parts.storage, parts.digest, this.#memtable, parts.limits.hintsMax);
-    this.#looking = { hasSpans: () => true, ...parts, memtable: this.#memtable };
+    this.steps = new ReadSteps(parts.storage, parts.clock);
+    this.#looking = { hasSpans: () => true, ...parts, memtable: this.#memtable, steps: this.steps };
     this.segments = new SegmentStore({
       ...this.#looking,
       ...(parts.segments ?? WITHOUT_SEGMENTS),
@@ -422,12 +427,12 @@ export class RecordStore {
 
   /** Hashes of the records in some leaves of a partition (leaf-rows.ts). */
   hashesIn(partition: PartitionId, leaves: readonly number[], rowsMax = Infinity): LeafRows {
-    return rowsOfLeaves(this.#looking, partition, leaves, rowsMax);
+    return this.steps.run('long', () => rowsOfLeaves(this.#looking, partition, leaves, rowsMax));
   }
 
   /** The same for a part of one leaf. */
   hashesInSpan(span: Span, rowsMax: number): SpanRows {
-    return rowsOfSpan(this.#looking, span, rowsMax);
+    return this.steps.run('long', () => rowsOfSpan(this.#looking, span, rowsMax));
   }
 
   /** The hash of the record in a slot; NO_HASH if there is none. */
@@ -455,12 +460,12 @@ export class RecordStore {
 
   /** Some records of a partition, with their hashes (record-pages.ts). */
   someOf(partition: PartitionId, most: Most, sieve: Sieve): readonly KeyHash[] {
-    return someOf(this.#looking, partition, most, sieve);
+    return this.steps.run('long', () => someOf(this.#looking, partition, most, sieve));
   }
 
   /** A page of rows in key order (sorted-rows.ts). */
   sortedRows(range: RowRange, weightMax: number): SortedRows {
-    return sortedRows(this.#looking, range, weightMax);
+    return this.steps.run('short', () => sortedRows(this.#looking, range, weightMax));
   }
 
   /** A page of one group's rows (group-rows.ts). */
@@ -486,7 +491,7 @@ export class RecordStore {
     limit: number,
     prefix?: Key,
   ): RecordPage {
-    return pageOf(this.#looking, partition, after, limit, prefix);
+    return this.steps.run('short', () => pageOf(this.#looking, partition, after, limit, prefix));
   }
 
   /** A reader of the leaves that are due in `partitions` (due-rows.ts). */

@@ -6,6 +6,7 @@ import { LEAVES } from '../../../../src/core/merkle/merkle.ts';
 import { EMPTY_RECORD } from '../../../../src/core/record/record.ts';
 import { DEFAULT_CONFIG } from '../../../../src/node/runtime/config/config.ts';
 import { ScrubService } from '../../../../src/node/repair/scrub/scrub-service.ts';
+import { ReadSteps } from '../../../../src/node/storage/rows/read-steps.ts';
 import { hintKey } from '../../../../src/node/storage/rows/stored.ts';
 import { suite } from '../../../suite.ts';
 import { running } from '../../requests/background/running.ts';
@@ -46,6 +47,7 @@ const node = (damagedHints = []) => {
         ring: { inForce: { partitions: 4, table: [[]] }, nodes: () => [nodeId('b')] },
         replica: { read: () => EMPTY_RECORD },
         store: {
+          steps: new ReadSteps({}, { monotonicMs: () => 0 }),
           audit: { checkLog: () => ({ rows: 0, damaged: 0, done: true }), look, beyond: () => [] },
           change: (make) => make(),
           hints: {
@@ -129,6 +131,7 @@ const roundsOver = (rows, rowsPerSlice, config = {}) => {
     ring: { inForce: { partitions: 1, table: [[]] } },
     storage: { pages: () => [{ table: 'records', entries: rows }] },
     store: {
+      steps: new ReadSteps({}, { monotonicMs: () => 0 }),
       audit: { checkLog: () => ({ rows: 0, damaged: 0, done: true }), look, beyond: () => [] },
       hints: { look: () => ({ rows: 0, damaged: [] }) },
     },

@@ -57,6 +57,7 @@ export class StoreBench {
     this.ring = new RingView(SELF, nodeDigest, ring);
     this.store = new RecordStore({
       storage: this.storage,
+      clock: new LifeClock(this.clock),
       digest: nodeDigest,
       trace: { log: () => undefined },
       ring: this.ring,
