@@ -55,6 +55,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     measures: 'what a node reads whose file is not in the page cache',
     run: () => import('./size/main.ts'),
   },
+  volume: {
+    measures: 'what writes cost a disk, and their latency with few IOPS',
+    run: () => import('./volume/main.ts'),
+  },
   memory: { measures: 'memory of a node at rest', run: () => import('./memory/main.ts') },
   soak: { measures: 'memory and latency under a long load', run: () => import('./soak/main.ts') },
   churn: { measures: 'disk space under short-lived keys', run: () => import('./churn/main.ts') },
