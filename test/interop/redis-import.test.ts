@@ -128,6 +128,13 @@ importing("an export, loaded by the guide's program, gives Redis its keys back",
     await store.pipeline(['INCR visits', 'PEXPIREAT set 4102444800000']);
     await store.pipeline(['SELECT 5', 'SET visits other', 'SELECT 0']);
   }
+  const db = cluster.nodes[0].client();
+  for (const key of ['session:logged out', 'cart']) {
+    const { context } = await db.get(key);
+    await db.put(key, 'beside a newer delete');
+    await db.delete(key, { context });
+  }
+  await source.call(['SET', 'cart', 'beside a newer delete']);
   const digest = await source.call('DEBUG DIGEST');
   assert.match(digest, /[\da-f]{40}/);
   await source.pipeline(['FLUSHALL', 'RPUSH list stale', 'SET set stale']);

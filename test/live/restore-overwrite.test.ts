@@ -3,6 +3,10 @@ import * as assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { manifestOf } from '../../src/cli/backup/backup-files.ts';
+import { overwrite as overwriteThrough } from '../../src/cli/backup/overwrite.ts';
+import { RestoreSource } from '../../src/cli/backup/restore-source.ts';
+import { Selection } from '../../src/cli/backup/selection.ts';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
@@ -14,6 +18,8 @@ const overwrites = suite('restore --overwrite');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-overwrite-'));
 const folder = join(dir, 'backup');
 const PREFIX = 'user:42:';
+/** Each has a value beside a newer delete or expired value. */
+const HIDDEN = ['deleted', 'expired', 'now a set', 'now a string'].map((name) => `raced:${name}`);
 
 let [cluster, db, keys, saved] = [];
 
@@ -50,6 +56,14 @@ overwrites.before(async () => {
   const { context } = await db.get('session:1');
   await db.put('session:1', 'logged in');
   await db.delete('session:1', { context, lastWriteWins: false });
+  for (const key of HIDDEN) {
+    const blind = { context: (await db.get(key)).context };
+    await db.put(key, 'older');
+    if (key === 'raced:expired') await db.put(key, 'newer', { ttlMs: 1 });
+    else await db.delete(key, blind);
+  }
+  await db.put('raced:two', 'older');
+  await db.put('raced:two', 'newer', { ttlMs: 3_600_000 });
   saved = await pictureOf(db, keys);
   const { code, stderr } = await cli(['backup', folder], cluster.urlOf('n1'));
   assert.equal(code, 0, stderr);
@@ -133,6 +147,40 @@ overwrites("a prefix's defaults neither add a lifetime nor undo a logout", async
     assert.deepEqual([count, expiresAtMs], [1, undefined]);
   }
   assert.equal(await textOf('session:1'), 'logged in again');
+});
+
+overwrites('an older sibling comes back, and last-write-wins shows it at no moment', async () => {
+  for (const key of [...HIDDEN, 'raced:two']) await db.delete(key);
+  await db.setOf('raced:now a set').add('member');
+  await db.set('raced:now a string', 'present');
+  const newestOf = async (key) => (await db.get(key, { lastWriteWins: true })).texts();
+  const shown = new Set();
+  await using observed = connect(cluster.urls, { timeoutMs: 30_000 });
+  for (const method of ['put', 'delete', 'operate']) {
+    const write = observed[method].bind(observed);
+    observed[method] = async (key, ...args) => {
+      const result = await write(key, ...args);
+      for (const text of await newestOf(key)) shown.add(text);
+      return result;
+    };
+  }
+  const selection = new Selection({ prefix: ['raced:'] });
+  const source = new RestoreSource(folder, await manifestOf(folder), selection);
+  await overwriteThrough(observed, source, { yes: true, json: true, timeout: 30_000 });
+  assert.deepEqual([...shown], ['newer']);
+  for (const key of HIDDEN) assert.deepEqual((await db.get(key)).texts(), ['older'], key);
+  assert.deepEqual((await db.get('raced:two')).texts().toSorted(), ['newer', 'older']);
+  assert.deepEqual(await newestOf('raced:two'), ['newer']);
+});
+
+overwrites('an export marks the values that last-write-wins hides', async () => {
+  const { stdout } = await cli(['export', folder, '--prefix', 'raced:']);
+  const marked = stdout
+    .trim()
+    .split('\n')
+    .map(JSON.parse)
+    .filter((row) => row.newestDeleted);
+  assert.deepEqual(marked.map(({ key }) => key).toSorted(), HIDDEN);
 });
 
 overwrites('a key beyond the limits stays untouched, is named, and fails the command', async () => {

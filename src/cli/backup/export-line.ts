@@ -45,7 +45,7 @@ const valueAsJson = (bytes: Uint8Array, nowMs: number): object | undefined => {
   }
   // A store without siblings takes the first value, so that is the one which GET shows.
   const [newest] =
-    values.length > 1 ? shownOf(record, 'last-write-wins', nowMs, source).values : [];
+    record.siblings.length > 1 ? shownOf(record, 'last-write-wins', nowMs, source).values : values;
   const at = newest ? values.findIndex((value) => Buffer.compare(value, newest) === 0) : 0;
   const ordered = at > 0 ? [newest!, ...values.toSpliced(at, 1)] : values;
   const texts = ordered.map(utf8Of);
@@ -55,5 +55,6 @@ const valueAsJson = (bytes: Uint8Array, nowMs: number): object | undefined => {
     values: isText ? texts : ordered.map(base64),
     encoding: isText ? undefined : 'base64',
     expiresAtMs,
+    newestDeleted: newest === undefined ? true : undefined,
   };
 };

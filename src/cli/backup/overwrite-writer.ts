@@ -13,7 +13,7 @@ import { ask, statusOf } from '../admin/operator.ts';
 import { ownersOf } from '../admin/ring.ts';
 import { excessOf, keyLimitsOf } from '../import/key-limits.ts';
 import { KeyWriter } from '../import/write-key.ts';
-import type { PutValue, ShownValue } from './shown-value.ts';
+import type { PutValue, ShownValue, Siblings } from './shown-value.ts';
 
 type Settings = {
   readonly settings: readonly { readonly name: string; readonly value: unknown }[];
@@ -65,7 +65,7 @@ export class OverwriteWriter {
     const { status, siblingsMax, recordBytesMax } = this.#terms;
     const limits = keyLimitsOf(status, isStrong);
     if (value.type !== 'siblings') return excessOf(value, limits);
-    const sizes = value.siblings.map((sibling) => sibling.value.length);
+    const sizes = value.siblings.map((each) => (each === 'delete' ? 0 : each.value.length));
     if (sizes.length > siblingsMax) return `it has over ${siblingsMax} siblings`;
     if (sizes.some((size) => size > limits.valueBytesMax)) {
       return `it has over ${limits.valueBytesMax} bytes`;
@@ -84,14 +84,19 @@ export class OverwriteWriter {
     return outcome.type === 'skipped' ? outcome.reason : undefined;
   }
 
-  /** All puts have one context, so they replace what is there and not each other. */
-  async #putAll(key: KeyInput, siblings: readonly PutValue[], isStrong: boolean): Promise<void> {
-    const context = await this.#contextOf(key, siblings.at(-1)!);
-    for (const sibling of siblings) {
-      // With a context, the put of a strong key would fail if its holder renewed it meanwhile.
-      const replacing = isStrong ? {} : { context, lastWriteWins: false };
-      const options = { ...replacing, w: this.#terms.w, strict: true, ttlMs: ttlMsOf(sibling) };
-      await this.#client.put(key, sibling.value, options);
+  /**
+   * All writes have one context, so they replace what is there and not each other. Each is dated
+   * before the last, so that a reader under last-write-wins sees only the first, also meanwhile.
+   */
+  async #putAll(key: KeyInput, siblings: Siblings, isStrong: boolean): Promise<void> {
+    const context = await this.#contextOf(key, siblings[0]!);
+    // With a context, the put of a strong key would fail if its holder renewed it meanwhile.
+    const replacing = isStrong ? {} : { context, lastWriteWins: false };
+    const nowMs = this.#client.nowMs();
+    for (const [at, sibling] of siblings.entries()) {
+      const options = { ...replacing, w: this.#terms.w, strict: true, writtenAtMs: nowMs - at };
+      if (sibling === 'delete') await this.#client.delete(key, options);
+      else await this.#client.put(key, sibling.value, { ...options, ttlMs: ttlMsOf(sibling) });
     }
   }
 
@@ -99,7 +104,7 @@ export class OverwriteWriter {
    * No put replaces a counter or a collection, so a SET does that first. After a delete instead, a
    * refused put would leave the key with nothing.
    */
-  async #contextOf(key: KeyInput, newest: PutValue): Promise<Uint8Array> {
+  async #contextOf(key: KeyInput, newest: Siblings[number]): Promise<Uint8Array> {
     const { r, w } = this.#terms;
     const read = () => this.#client.get(key, { r, strict: true });
     const present = await read().catch((error: unknown) => {
@@ -107,7 +112,10 @@ export class OverwriteWriter {
       throw error;
     });
     if (present !== undefined && present.content === undefined) return present.context;
-    const commands = [['set', newest.value] as const, ...expiring(ttlMsOf(newest), true)];
+    const commands =
+      newest === 'delete'
+        ? [['del'] as const]
+        : [['set', newest.value] as const, ...expiring(ttlMsOf(newest), true)];
     const { results } = await this.#client.operate(key, commands, { r, w, dw: w });
     results.forEach(succeeded);
     return (await read()).context;

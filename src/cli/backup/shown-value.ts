@@ -13,8 +13,11 @@ import type { TypedValue } from '../import/write-key.ts';
 /** `dueMs` is by `performance.now()`, and Infinity for a value that never expires. */
 export type PutValue = { readonly value: Uint8Array; readonly dueMs: number };
 
-/** The siblings of `put`, the newest last, or the value of a typed key. */
-export type ShownValue = { readonly type: 'siblings'; readonly siblings: PutValue[] } | TypedValue;
+/** The newest comes first. A delete hides those after it from a reader under last-write-wins. */
+export type Siblings = readonly (PutValue | 'delete')[];
+
+/** The siblings of `put`, or the value of a typed key. */
+export type ShownValue = { readonly type: 'siblings'; readonly siblings: Siblings } | TypedValue;
 
 /** Undefined if the key is deleted or has expired. */
 export const shownValueOf = (
@@ -24,7 +27,8 @@ export const shownValueOf = (
   nowMs: number,
 ): ShownValue | undefined => {
   const source: SegmentSource = (id) => segments.get(id);
-  const dueOf = (expiresAt = Infinity): number => performance.now() + expiresAt - nowMs;
+  const originMs = nowMs - performance.now();
+  const dueOf = (expiresAt = Infinity): number => expiresAt - originMs;
   const typedDueMs = (): number => dueOf(expiryOf(stateOf(record, nowMs, source)));
   const { values, content } = shownOf(record, mode, nowMs, source);
   if (content !== undefined) return { ...entriesOf(content), dueMs: typedDueMs() };
@@ -33,17 +37,22 @@ export const shownValueOf = (
   if (values.length === 1 && putOf(values[0]!) === undefined) {
     return { type: 'string', entries: [values], dueMs: typedDueMs() };
   }
-  // A reader under last-write-wins must be shown the same sibling as before.
-  const [newest] = shownOf(record, 'last-write-wins', nowMs, source).values;
-  const isNewest = (value: Uint8Array): number =>
-    Number(newest !== undefined && Buffer.compare(value, newest) === 0);
-  const siblings = values
-    .toSorted((a, b) => isNewest(a) - isNewest(b))
-    .map((value) => {
-      const put = putOf(value);
-      return { value, dueMs: put === undefined ? typedDueMs() : dueOf(put.expiresAt) };
-    });
-  return { type: 'siblings', siblings };
+  const siblings = values.map((value) => {
+    const put = putOf(value);
+    return { value, dueMs: put === undefined ? typedDueMs() : dueOf(put.expiresAt) };
+  });
+  const [shown] = shownOf(record, 'last-write-wins', nowMs, source).values;
+  const newest = shown && siblings.find(({ value }) => putOf(value) === putOf(shown));
+  return { type: 'siblings', siblings: newestFirst(siblings, newest) };
+};
+
+/** A reader under last-write-wins is shown `newest` or nothing, and must never get another (A8). */
+const newestFirst = (siblings: readonly PutValue[], newest: PutValue | undefined): Siblings => {
+  if (newest === undefined) return ['delete', ...siblings];
+  const older = siblings.filter((each) => each !== newest);
+  // If it expires before an older one is written, that put drops it (A2).
+  const isOutlived = older.some(({ dueMs }) => dueMs > newest.dueMs);
+  return isOutlived ? [newest, 'delete', ...older] : [newest, ...older];
 };
 
 const entriesOf = (content: NonNullable<Shown['content']>): Omit<TypedValue, 'dueMs'> => {
