@@ -122,6 +122,10 @@ backups('waits once for a node that falls silent, as long as the others are enou
     const withAll = files.filter(({ sources }) => sources.length === 3);
     assert.equal(files.length, PARTITIONS);
     assert.ok(withAll.length <= ANSWERED);
+    for (const args of [['verify'], ['export'], ['restore', '--db', '0', '--overwrite']]) {
+      const said = await cli([...args, folder], url);
+      assert.match(said.stdout + said.stderr, /the backup could not read n3: writes/, args[0]);
+    }
   }),
 );
 

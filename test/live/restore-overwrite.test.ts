@@ -77,8 +77,7 @@ overwrites.after(async () => {
 
 overwrites('it needs a selection that is not empty, and --yes needs it', async () => {
   for (const [args, message] of [
-    [['--overwrite'], /needs --prefix or --key/],
-    [['--overwrite', '--db', '3', '--yes'], /needs --prefix or --key/],
+    [['--overwrite'], /needs --prefix, --key or --db/],
     [['--overwrite', '--prefix', '', '--yes'], /--prefix: expected 1 to/],
     [['--yes'], /--yes needs --overwrite/],
   ]) {
@@ -119,6 +118,13 @@ overwrites('deleted keys of every kind come back, and other keys are left alone'
   assert.match(stdout, new RegExp(`^replaced ${keys.length + 1} keys`));
   await assertAsSaved();
   for (const key of others) assert.equal(await textOf(key), 'newer', key);
+});
+
+overwrites('--db alone puts one database back', async () => {
+  for (const key of keys) if (key.database === 3) await db.operate(key, [['del']]);
+  const { stdout } = await restore('--db', '3', '--overwrite', '--yes');
+  assert.match(stdout, /^replaced 2 keys .*: 2 in database 3\n/);
+  await assertAsSaved();
 });
 
 overwrites('it replaces values of other types, and may be repeated', async () => {

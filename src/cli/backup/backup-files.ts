@@ -83,6 +83,14 @@ export const manifestOf = async (dir: string): Promise<BackupManifest> => {
   }
 };
 
+/** The warning about the nodes that the backup could not read, if there are any. */
+export const skippedLines = ({ skipped = [] }: BackupManifest): readonly string[] =>
+  skipped.length === 0
+    ? []
+    : [
+        `the backup could not read ${skipped.join(', ')}: writes that no other node held are missing`,
+      ];
+
 /** The partitions in a list like `3,7,10-12`; all, without a list. */
 export const partitionsIn = (list: string | undefined, partitions: number): readonly number[] => {
   if (list === undefined) return Array.from({ length: partitions }, (_, index) => index);

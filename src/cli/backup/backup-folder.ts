@@ -9,7 +9,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, readFile, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DataDirectoryError, lockDataDirectory } from '../../adapters/data-lock.ts';
-import { syncFolder } from '../../adapters/sync-to-disk.ts';
+import { createFolder, syncFolder } from '../../adapters/sync-to-disk.ts';
 import { MANIFEST } from '../../core/backup/backup.ts';
 import type { BackupManifest } from '../../core/backup/backup.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
@@ -47,7 +47,7 @@ export const writeBackup = async (
   dir: string,
   fill: (work: string) => Promise<BackupManifest>,
 ): Promise<BackupManifest> => {
-  await mkdir(dir, { recursive: true, mode: 0o700 });
+  createFolder(dir);
   const unlock = lock(dir);
   const own = `unfinished-${randomBytes(8).toString('hex')}`;
   const work = join(dir, own);

@@ -19,13 +19,6 @@ import { STRONG } from '../../core/ring/features.ts';
 
 type BackupFlags = ConnectionFlags & { readonly partition?: string; readonly partial?: boolean };
 
-/** What the manifest does not say of a backup. `skipped` names the nodes that were not read whole. */
-type Run = {
-  readonly dir: string;
-  readonly site: string | undefined;
-  readonly skipped: readonly string[];
-};
-
 export const addBackupCommand = (program: Command): void => {
   withConnection(
     program.command('backup').argument('<dir>'),
@@ -66,18 +59,20 @@ const backUp = async (client: Client, dir: string, flags: BackupFlags): Promise<
         startedAt,
         finishedAt: new Date().toISOString(),
         nodes: [...new Set(files.flatMap((file) => file.sources))].sort(),
+        skipped: [...sources.skipped].sort(),
         files: files.toSorted((a, b) => a.partition - b.partition),
       };
     });
-    report({ dir, site, skipped: [...sources.skipped].sort() }, manifest, flags);
+    report(dir, site, manifest, flags);
   } finally {
     await sources.close();
   }
 };
 
 const report = (
-  { dir, site, skipped }: Run,
-  { files }: BackupManifest,
+  dir: string,
+  site: string | undefined,
+  { files, skipped = [] }: BackupManifest,
   { json }: BackupFlags,
 ): void => {
   const lacking = files.filter(({ complete }) => !complete).map(({ partition }) => partition);

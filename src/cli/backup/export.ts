@@ -8,7 +8,7 @@ import { showKey } from '../../core/base/ids.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { Progress } from '../shared/progress.ts';
 import { note } from '../shared/terminal.ts';
-import { manifestOf } from './backup-files.ts';
+import { manifestOf, skippedLines } from './backup-files.ts';
 import { exportLineOf } from './export-line.ts';
 import { Selection, readSelected, withSelection } from './selection.ts';
 import type { SelectionFlags } from './selection.ts';
@@ -27,6 +27,7 @@ const exportKeys = async (dir: string, flags: ExportFlags): Promise<void> => {
   const selection = new Selection(flags);
   const manifest = await manifestOf(dir);
   noteGaps(manifest);
+  for (const line of skippedLines(manifest)) note(line);
   const files = selection.filesIn(manifest);
   const total = files.reduce((sum, { records }) => sum + records, 0);
   // On a terminal, the line would run into the keys, or into what the next program prints.

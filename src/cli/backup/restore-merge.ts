@@ -67,7 +67,7 @@ export const mergeBackup = async (
           `${each.node} missed ${counted(each.records, 'record')} (${each.reason}): \`coterie status --wait\` ends once it has caught up`,
       ),
       newer > 0 &&
-        `${counted(newer, 'key')} had newer writes or deletes, which the merge keeps: to put the backup's values back, use --overwrite with --prefix or --key`,
+        `${counted(newer, 'key')} had newer writes or deletes, which the merge keeps: to put the backup's values back, use --overwrite with --prefix, --key or --db`,
       hasStrong &&
         'strong keys were written only where they had no value: --overwrite replaces the others',
       ...source.lines(),

@@ -4,7 +4,7 @@ import { counted } from '../../core/base/counted.ts';
 import { showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
-import { partitionsIn } from './backup-files.ts';
+import { partitionsIn, skippedLines } from './backup-files.ts';
 import { readSelected } from './selection.ts';
 import type { SelectedBatch, Selection } from './selection.ts';
 
@@ -69,7 +69,7 @@ export class RestoreSource {
 
   /** Whether all records were to be restored, and some were not. */
   get isShort(): boolean {
-    return !this.#selection.namesKeys && this.#findings.length + this.#refused > 0;
+    return this.#selection.hasEveryKey && this.#findings.length + this.#refused > 0;
   }
 
   /** The fields that `--json` prints. */
@@ -81,6 +81,7 @@ export class RestoreSource {
       refusals: this.#refusals,
       incompletePartitions: this.#incomplete,
       absentPartitions: this.#absent,
+      skipped: this.manifest.skipped ?? [],
       unmatched: this.#selection.unmatched.map(showKey),
     };
   }
@@ -95,6 +96,7 @@ export class RestoreSource {
         `the backup holds only ${partitions - absent} of ${partitions} partitions: the keys of the others are not in it`,
       incomplete > 0 &&
         `the backup was taken with --partial: it may lack writes in ${counted(incomplete, 'partition')}`,
+      ...skippedLines(this.manifest),
       ...this.#selection.unmatched.map((name) => `nothing in the backup matches ${showKey(name)}`),
       ...this.#refusals.map(({ key, reason }) => `cannot restore ${key}: ${reason}`),
       unnamed > 0 && `cannot restore ${counted(unnamed, 'more key')}`,

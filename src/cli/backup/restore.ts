@@ -32,8 +32,8 @@ export const addRestoreCommand = (program: Command): void => {
 
 const restore = async (dir: string, flags: RestoreFlags): Promise<void> => {
   const selection = new Selection(flags);
-  if (flags.overwrite === true && !selection.namesKeys) {
-    throw usage('--overwrite needs --prefix or --key');
+  if (flags.overwrite === true && selection.hasEveryKey) {
+    throw usage('--overwrite needs --prefix, --key or --db');
   }
   if (flags.yes === true && flags.overwrite !== true) throw usage('--yes needs --overwrite');
   const source = new RestoreSource(dir, await manifestOf(dir), selection, flags.partition);

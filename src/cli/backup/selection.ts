@@ -64,6 +64,10 @@ export class Selection {
     return this.#prefixes.length > 0 || this.#names.size > 0;
   }
 
+  get hasEveryKey(): boolean {
+    return !this.namesKeys && this.#database === undefined;
+  }
+
   has(key: Key): boolean {
     if (this.#database !== undefined && databaseOf(key) !== this.#database) return false;
     if (!this.namesKeys) return true;

@@ -18,7 +18,7 @@ import { decodeBundle } from '../../core/backup/bundle.ts';
 import { recordKey } from '../../node/storage/rows/stored.ts';
 import { compactDataDirectory, verifyDataDirectory } from '../../server/offline.ts';
 import type { PartitionSeen, StorageReport } from '../../server/offline.ts';
-import { manifestOf, readRecordsFile } from './backup-files.ts';
+import { manifestOf, readRecordsFile, skippedLines } from './backup-files.ts';
 import { refuseUnfinished } from './backup-folder.ts';
 import { print } from '../data/data.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
@@ -140,7 +140,7 @@ const dataText = (dir: string, report: StorageReport): string => {
 
 const verifyBackup = async (dir: string, { json }: Flags): Promise<void> => {
   const manifest = await manifestOf(dir);
-  const { files, partitions } = manifest;
+  const { files, partitions, skipped = [] } = manifest;
   const progress = new Progress('files', files.length, json !== true);
   const findings: string[] = [];
   let records = 0;
@@ -161,7 +161,7 @@ const verifyBackup = async (dir: string, { json }: Flags): Promise<void> => {
   const incomplete = files.filter(({ complete }) => !complete).map(({ partition }) => partition);
   if (json === true) {
     const damaged = findings.length;
-    print({ dir, kind: 'backup', records, bytes, incomplete, damaged, findings });
+    print({ dir, kind: 'backup', records, bytes, incomplete, skipped, damaged, findings });
   } else {
     const { nodes, finishedAt, cluster } = manifest;
     const lines = [
@@ -170,6 +170,7 @@ const verifyBackup = async (dir: string, { json }: Flags): Promise<void> => {
       ...(incomplete.length === 0
         ? []
         : [`${incomplete.length} partitions may lack writes: too few of their owners were read`]),
+      ...skippedLines(manifest),
       ...findings.map((finding) => `damaged: ${finding}`),
       findings.length === 0
         ? 'no damage found'

@@ -65,6 +65,8 @@ export type BackupManifest = {
   readonly startedAt: string;
   readonly finishedAt: string;
   readonly nodes: readonly string[];
+  /** The nodes that were not read whole. Earlier releases do not say. */
+  readonly skipped?: readonly string[];
   readonly files: readonly BackupFile[];
 };
 
@@ -181,7 +183,10 @@ export const parseManifest = (text: string): BackupManifest => {
   if (manifest.strong !== undefined && !isBackupOfStrong(manifest.strong)) {
     throw new RangeError(`${MANIFEST}: expected strong to have prefixes and a versionFloor`);
   }
-  const { files, partitions } = manifest;
+  const { files, partitions, skipped = [] } = manifest;
+  if (!Array.isArray(skipped) || !skipped.every((node) => typeof node === 'string')) {
+    throw new RangeError(`${MANIFEST}: expected skipped to be a list of nodes`);
+  }
   if (!Number.isInteger(partitions) || !Array.isArray(files)) {
     throw new RangeError(`${MANIFEST}: expected partitions and files`);
   }

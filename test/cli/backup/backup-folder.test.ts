@@ -1,6 +1,6 @@
 /** The folder of a backup: which it takes, and that two runs never mix their files. */
 import * as assert from 'node:assert/strict';
-import {
+import fs, {
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -10,6 +10,7 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { refuseOccupied, writeBackup } from '../../../src/cli/backup/backup-folder.ts';
@@ -32,6 +33,20 @@ folders('a new one is for its owner alone, and an existing one keeps its mode', 
   assert.deepEqual(readdirSync(made), ['manifest.json', FILE]);
   if (process.platform === 'win32') return;
   assert.deepEqual([statSync(made).mode & 0o777, statSync(given).mode & 0o777], [0o700, 0o750]);
+});
+
+folders('a new one is synced into its parent, and so is a new parent', async () => {
+  const { fsyncSync } = fs;
+  const synced = new Set();
+  fs.fsyncSync = (descriptor) => synced.add(fs.fstatSync(descriptor).ino);
+  syncBuiltinESMExports();
+  try {
+    await writeBackup(join(root, 'week', 'monday'), filling('rows'));
+  } finally {
+    fs.fsyncSync = fsyncSync;
+    syncBuiltinESMExports();
+  }
+  for (const dir of [root, join(root, 'week')]) assert.ok(synced.has(statSync(dir).ino), dir);
 });
 
 folders('a fresh volume is empty, and what a failed run left goes', async () => {
