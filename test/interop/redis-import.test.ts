@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { PROGRAMS } from '../doc-programs.ts';
@@ -213,6 +214,37 @@ importing('lists what it skips, and keeps what the cluster has under those names
     'skipped "ranks": one of its members has over 65536 bytes',
   ]);
   assert.deepEqual(await target.pipeline(['GET heavy', 'DBSIZE']), ['$kept', ':3']);
+});
+
+importing('skips and names the keys of other cluster nodes, and fails at the end', async () => {
+  await source.pipeline([
+    'RPUSH moved a',
+    'SADD asked a',
+    ...numbers(200).map((at) => `SET k${at} v`),
+  ]);
+  using redirecting = await listen((socket) => {
+    const server = connect(new URL(redis.url).port, '127.0.0.1');
+    socket.on('close', () => server.destroy()).pipe(server);
+    createInterface({ input: server, crlfDelay: Infinity }).on('line', (line) => {
+      const redirect = { '+list': '-MOVED 1 other:1', '+set': '-ASK 2 other:1' }[line];
+      socket.write(`${redirect ?? line}\r\n`);
+    });
+  });
+  const { code, stdout, stderr } = await run(redirecting.url);
+  assert.match(stdout, /^skipped "moved": .* MOVED 1 other:1$/m);
+  assert.match(stderr, /2 keys not copied/);
+  assert.deepEqual([code, await target.call('DBSIZE')], [4, ':200']);
+});
+
+importing('warns of a replica that has lost its primary', async () => {
+  using primary = await listen((socket) => socket.destroy());
+  await source.pipeline(['SET k v', `REPLICAOF 127.0.0.1 ${new URL(primary.url).port}`]);
+  try {
+    assert.match((await run(redis.url)).stderr, /lost its primary/);
+    assert.match((await reportOf(redis.url)).notes.join(), /lost its primary/);
+  } finally {
+    await source.call('REPLICAOF NO ONE');
+  }
 });
 
 importing('shortens a huge name, and says when its pattern matches nothing', async () => {

@@ -15,7 +15,7 @@ import { note, printable } from '../shared/terminal.ts';
 import { keyLimitsOf } from './key-limits.ts';
 import { sourceAddressOf } from './source-address.ts';
 import { SourceConnection } from './source-connection.ts';
-import { keysOf, notesOn, readKey } from './source-keys.ts';
+import { hasLostPrimary, infoOf, keysOf, notesOn, readKey } from './source-keys.ts';
 import { KeyWriter } from './write-key.ts';
 
 type ImportFlags = ConnectionFlags & {
@@ -37,6 +37,8 @@ type Report = {
 
 const KEYS_AT_ONCE = 64;
 const SILENCE_MS_MAX = 10_000;
+const STALE =
+  'the source is a replica that has lost its primary, so its keys may be old or missing';
 
 export const addImportCommand = (program: Command): void => {
   withConnection(
@@ -66,13 +68,20 @@ const runImport = async (client: Client, flags: ImportFlags): Promise<void> => {
     skipped: [],
     notes: [],
   };
+  // A person is warned at once, and may still stop the import.
+  const warn = (text: string): unknown =>
+    flags.json === true ? report.notes.push(text) : note(text);
+  let unserved: number;
   try {
     await source.logIn();
-    report.notes.push(...(await notesOn(source)));
+    const info = await infoOf(source);
+    report.notes.push(...notesOn(source, info));
+    if (hasLostPrimary(info)) warn(STALE);
     if (address.database !== 0 && flags.db === undefined) {
       report.notes.push('the keys were written to database 0: --db chooses another');
     }
-    await copyKeys(source, client, flags, report);
+    unserved = await copyKeys(source, client, flags, report);
+    if (!hasLostPrimary(info) && hasLostPrimary(await infoOf(source).catch(() => ''))) warn(STALE);
   } catch (error) {
     const failure = report.copied === 0 ? error : interrupted(error, report.copied);
     // `withClient` prints the failures of the cluster.
@@ -86,20 +95,29 @@ const runImport = async (client: Client, flags: ImportFlags): Promise<void> => {
   }
   if (flags.json === true) print(report);
   else printText(report);
+  if (unserved === 0) return;
+  throw new CommandFailure(
+    `${counted(unserved, 'key')} not copied from slots that this Redis node does not serve: once \`redis-cli --cluster check\` passes, import each primary again`,
+    EXIT.unknown,
+  );
 };
 
-/** Counts in `report` as it goes. After a failure, it waits for the keys that it has begun. */
+/**
+ * Counts in `report` as it goes, and returns how many keys the source did not serve. After a failure,
+ * it waits for the keys that it has begun.
+ */
 const copyKeys = async (
   source: SourceConnection,
   client: Client,
   { match = '*', json, db: database = 0 }: ImportFlags,
   report: Report,
-): Promise<void> => {
+): Promise<number> => {
   const total = Number(await source.call(['DBSIZE']));
   const status = await statusOf(client);
   const { strong = [] } = await client.ring();
   const progress = new Progress('keys', total, json !== true);
   const writer = new KeyWriter(client, keyLimitsOf(status, false).valueBytesMax);
+  let unserved = 0;
   const copy = async (key: Uint8Array): Promise<void> => {
     const isStrong = strong.some((prefix) => byteString(key).startsWith(prefix));
     const found = await readKey(source, key, keyLimitsOf(status, isStrong));
@@ -110,6 +128,7 @@ const copyKeys = async (
       progress.moved(outcome.bytes);
     } else if (outcome.type === 'gone') report.gone += 1;
     else report.skipped.push({ key: nameOf(key), reason: outcome.reason });
+    if ('isUnserved' in outcome) unserved += 1;
   };
   // The pattern is applied here, not by SCAN, so that the progress counts all keys.
   const glob = new Glob(byteString(Buffer.from(match)));
@@ -127,6 +146,7 @@ const copyKeys = async (
   if (total > 0 && report.copied + report.gone + report.skipped.length === 0) {
     report.notes.push(`no key matches "${match}": a pattern covers the whole name, as in 'sess:*'`);
   }
+  return unserved;
 };
 
 /** The name of a key in Redis may have 512 MiB. */

@@ -26,7 +26,12 @@ export type SourceValue = {
   readonly dueMs: number | undefined;
 };
 
-export type Skipped = { readonly type: 'skipped'; readonly reason: string };
+export type Skipped = {
+  readonly type: 'skipped';
+  readonly reason: string;
+  /** This node of a Redis Cluster lists the key, but does not serve it. */
+  readonly isUnserved?: true;
+};
 /** The key expired or was deleted after it was listed. */
 export type Gone = { readonly type: 'gone' };
 
@@ -113,13 +118,22 @@ const skippedFor = ({ text }: ErrorResult, source: SourceConnection): Skipped =>
   if (text.startsWith(TOO_LARGE)) return skipped(text.slice(TOO_LARGE.length + 1));
   if (text.startsWith('WRONGTYPE')) return skipped('its type changed while it was read');
   if (/^NOPERM .*\bkeys?\b/.test(text)) return skipped('the Redis user may not read it');
+  if (/^(?:MOVED|ASK|TRYAGAIN|CLUSTERDOWN Hash slot) /.test(text)) {
+    return { ...skipped(`this Redis node does not serve it: ${text}`), isUnserved: true };
+  }
   throw source.failure(text);
 };
 
-/** Sentences about data that an import of this database leaves out. None if INFO is not allowed. */
-export const notesOn = async (source: SourceConnection): Promise<string[]> => {
+/** Empty if INFO is not allowed. */
+export const infoOf = async (source: SourceConnection): Promise<string> => {
   const reply = await source.send(['INFO']);
-  const info = reply instanceof Uint8Array ? byteString(reply) : '';
+  return reply instanceof Uint8Array ? byteString(reply) : '';
+};
+
+export const hasLostPrimary = (info: string): boolean => /^master_link_status:down/m.test(info);
+
+/** Sentences about data that an import of this database leaves out. Throws if that is all of it. */
+export const notesOn = (source: SourceConnection, info: string): string[] => {
   const notes = [...info.matchAll(/^db(\d+):keys=(\d+)/gm)]
     .filter(([, database]) => Number(database) !== source.address.database)
     .map(([, database, keys]) => {
@@ -127,6 +141,9 @@ export const notesOn = async (source: SourceConnection): Promise<string[]> => {
       return `database ${database}, with ${held}, was not read: to import it, end the URL with /${database}`;
     });
   if (/^cluster_enabled:1/m.test(info)) {
+    if (/^role:slave/m.test(info)) {
+      throw source.failure('it is a replica in a Redis Cluster: import each of the primaries');
+    }
     notes.push('this is one node of a Redis Cluster: import each of its primaries');
   }
   return notes;
