@@ -8,7 +8,7 @@ import { Node } from './node/node.ts';
 import type { Status } from './node/runtime/telemetry/status.ts';
 import { openAdmin } from './server/admin.ts';
 import { claimDataDirectory } from './server/data-directory.ts';
-import { unlockAfterWriting } from './server/ending.ts';
+import { storageOfNode, unlockAfterWriting } from './server/ending.ts';
 import { localClientsOf } from './server/local-client.ts';
 import type { NodeOptions } from './server/node-options.ts';
 import { openRedis } from './server/redis.ts';
@@ -126,6 +126,7 @@ export const startNode = async (
       stop,
       [Symbol.asyncDispose]: stop,
     };
+    storageOfNode.set(running, storage);
     // This is not awaited, since `stop` closes a started node, and the `catch` below must not.
     return runStrongStart(node, strongStart, trace).then(
       () => running,

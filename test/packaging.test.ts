@@ -264,6 +264,12 @@ packaging('what runs a node in production runs it with the flags it is measured 
   }
 });
 
+packaging('systemd restarts a node that the signal of a reload has ended', () => {
+  const unit = readFileSync(join(ROOT, 'src/ops/coterie.service'), 'utf8');
+  const [, signal] = /^ExecReload=\S+ -(\w+)/m.exec(unit)!;
+  assert.match(unit, new RegExp(`^RestartForceExitStatus=SIG${signal}$`, 'm'));
+});
+
 packaging('the image that Kubernetes runs is of this version', () => {
   const text = readFileSync(join(ROOT, 'src/ops/kubernetes.yaml'), 'utf8');
   const { version } = json<{ readonly version: string }>('package.json');

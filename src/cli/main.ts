@@ -4,6 +4,7 @@ import { CommanderError, InvalidArgumentError } from 'commander';
 import { refuseUndecodable } from './shared/encoding.ts';
 import { CommandFailure, EXIT } from './shared/exit.ts';
 import { programFor } from './program.ts';
+import { exitOnSignalsAsProcess1 } from './shared/signals.ts';
 import { note } from './shared/terminal.ts';
 
 const fail = (message: string, exitCode: number): void => {
@@ -27,6 +28,7 @@ const isOfSystem = (error: unknown): error is Error =>
 // A node reads its files again on SIGHUP. Until it can, the signal must not end it: to systemd that
 // would be a clean end, after which it stays down.
 if (process.argv[2] === 'start') process.on('SIGHUP', () => undefined);
+exitOnSignalsAsProcess1();
 
 try {
   refuseUndecodable();

@@ -11,6 +11,7 @@ import { eventually } from '../eventually.ts';
 import { MAIN } from '../launch.ts';
 import { ROOT } from '../release/build.ts';
 import { suite } from '../suite.ts';
+import { MAY_BE_FIRST, startCommand } from './process-1.ts';
 
 const hung = suite('a hung disk');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-hung-'));
@@ -35,38 +36,37 @@ const blockCommits = async (dataDir) => {
   };
 };
 
-/** Starts a node behind the words `before`, lets its last commit hang, and returns how it ends. */
-const endOf = async (name, before) => {
+/** Starts a node, lets its last commit hang, sends it `signals`, and returns how it ends. */
+const endOf = async (name, isFirst, signals = []) => {
   const dataDir = join(dir, name);
-  const flags = ['--data', dataDir, '--listen', ':0', '--admin', 'off'];
-  const [command, ...args] = [...before, process.execPath, MAIN, 'start', ...flags];
-  const child = spawn(command, args, { cwd: dir, stdio: ['ignore', 'ignore', 'pipe'] });
-  let log = '';
-  child.stderr.on('data', (text) => (log += text));
-  try {
-    await eventually('it serves', () => log.includes('node.serving'));
-    await using _ = await blockCommits(dataDir);
-    const [, address] = /"address":"(ws:[^"]+)"/.exec(log);
-    spawnSync(process.execPath, [MAIN, 'put', 'k', 'v', '--url', address, '--timeout', '1s']);
-    const end = await once(child, 'close', { signal: AbortSignal.timeout(30_000) });
-    assert.match(log, /the node stopped: commit failed: a commit took longer than/);
-    assert.ok(existsSync(join(dataDir, 'LOCK')), 'it has kept its lock to the end');
-    return end;
-  } finally {
-    child.kill('SIGKILL');
+  const args = ['start', '--data', dataDir, '--listen', ':0', '--admin', 'off'];
+  using node = startCommand(args, isFirst, dir);
+  await eventually('it serves', () => node.log().includes('node.serving'));
+  await using _ = await blockCommits(dataDir);
+  const [, address] = /"address":"(ws:[^"]+)"/.exec(node.log());
+  spawnSync(process.execPath, [MAIN, 'put', 'k', 'v', '--url', address, '--timeout', '1s']);
+  for (const signal of signals) node.signal(signal);
+  const end = await node.ended();
+  if (signals.length === 0) {
+    assert.match(node.log(), /the node stopped: commit failed: a commit took longer than/);
   }
+  assert.ok(existsSync(join(dataDir, 'LOCK')), 'it has kept its lock to the end');
+  return end;
 };
 
 hung('its process ends by a signal', async () => {
-  assert.deepEqual(await endOf('plain', []), [null, 'SIGKILL']);
+  assert.deepEqual(await endOf('plain', false), [null, 'SIGKILL']);
 });
 
-const AS_FIRST = ['prlimit', '--core=0', 'unshare', '--pid', '--kill-child'];
-if (spawnSync(AS_FIRST[0], [...AS_FIRST.slice(1), 'true']).status === 0) {
+if (MAY_BE_FIRST) {
   hung('it ends as process 1, too', async () => {
-    assert.notEqual((await endOf('first', AS_FIRST))[0], 0);
+    assert.notEqual((await endOf('first', true))[0], 0);
   });
 }
+
+hung('a second signal ends it', async () => {
+  assert.notEqual((await endOf('told', MAY_BE_FIRST, ['SIGTERM', 'SIGINT']))[0], 0);
+});
 
 hung('with onFailure it lives on, and stop keeps the lock until the commit ends', async () => {
   const dataDir = join(dir, 'embedded');

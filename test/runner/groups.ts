@@ -69,6 +69,7 @@ const LONG: readonly string[] = [
   'live/rolling',
   'live/security',
   'live/shell',
+  'live/signals',
   'live/signed-tokens',
   'live/site-counter',
   'live/sites',

@@ -17,6 +17,7 @@ import { print } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { Progress } from '../shared/progress.ts';
+import { finishingKeys } from '../shared/signals.ts';
 import { printable } from '../shared/terminal.ts';
 import { filledSiteOf } from './asked-site.ts';
 import { OverwriteWriter } from './overwrite-writer.ts';
@@ -70,15 +71,20 @@ export const overwrite = async (
   const tally = new Tally();
   const restoreRow = await rowRestorer(client, source, flags, tally);
   const progress = new Progress('records', source.total, flags.json !== true);
-  try {
+  const restoreAll = async (stop?: AbortSignal): Promise<void> => {
     for await (const { rows, read } of source.batches()) {
+      stop?.throwIfAborted();
       progress.step(read - rows.length);
       await eachAtOnce(rows, async (row) => {
+        stop?.throwIfAborted();
         await restoreRow(row);
         progress.moved(row.record.length, 1);
         progress.step();
       });
     }
+  };
+  try {
+    await (isPlan ? restoreAll() : finishingKeys(restoreAll));
   } catch (error) {
     if (!(error instanceof CoterieError)) throw error;
     const done = `${counted(tally.keys, 'key')} replaced; run it again`;

@@ -11,6 +11,7 @@ import type { ConnectionFlags } from '../data/data.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { withDatabase } from '../shared/key-input.ts';
 import { Progress } from '../shared/progress.ts';
+import { finishingKeys } from '../shared/signals.ts';
 import { note, printable } from '../shared/terminal.ts';
 import { keyLimitsOf } from './key-limits.ts';
 import { sourceAddressOf } from './source-address.ts';
@@ -80,7 +81,7 @@ const runImport = async (client: Client, flags: ImportFlags): Promise<void> => {
     if (address.database !== 0 && flags.db === undefined) {
       report.notes.push('the keys were written to database 0: --db chooses another');
     }
-    unserved = await copyKeys(source, client, flags, report);
+    unserved = await finishingKeys((stop) => copyKeys(source, client, flags, report, stop));
     if (!hasLostPrimary(info) && hasLostPrimary(await infoOf(source).catch(() => ''))) warn(STALE);
   } catch (error) {
     const failure = report.copied === 0 ? error : interrupted(error, report.copied);
@@ -111,6 +112,7 @@ const copyKeys = async (
   client: Client,
   { match = '*', json, db: database = 0 }: ImportFlags,
   report: Report,
+  stop: AbortSignal,
 ): Promise<number> => {
   const total = Number(await source.call(['DBSIZE']));
   const status = await statusOf(client);
@@ -136,6 +138,7 @@ const copyKeys = async (
   const keys = keysOf(source);
   const work = async (): Promise<void> => {
     for await (const key of keys) {
+      stop.throwIfAborted();
       if (glob.matches(byteString(key))) await copy(key);
       if (progress.done < total) progress.step();
     }

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { resolve } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Command } from 'commander';
 import { nodeDigest } from '../../adapters/node-digest.ts';
@@ -137,7 +138,7 @@ const simulate = async (flags: SimulateFlags): Promise<void> => {
   const totals =
     jobs > 1 && flags.trace !== true
       ? await runShared(first, runs, jobs, flags, wishes)
-      : runBatch(first, runs, flags, wishes);
+      : await runBatch(first, runs, flags, wishes);
   print(totals, performance.now() - startedMs, flags);
   if (totals.failed.length > 0) throw new CommandFailure('a guarantee was violated', 1);
 };
@@ -179,7 +180,12 @@ const basketIn = async (file: string): Promise<Basket> => {
 };
 
 /** Runs the seeds one after another, in this process. */
-const runBatch = (first: number, runs: number, flags: SimulateFlags, wishes: Wishes): Totals => {
+const runBatch = async (
+  first: number,
+  runs: number,
+  flags: SimulateFlags,
+  wishes: Wishes,
+): Promise<Totals> => {
   const totals: Totals = { runs: 0, first, failed: [], operations: 0, virtualMs: 0, paths: {} };
   const endMs = performance.now() + (flags.minutes ?? Infinity) * 60_000;
   const recorder = flags.inspect === undefined ? undefined : new RunRecorder();
@@ -199,6 +205,8 @@ const runBatch = (first: number, runs: number, flags: SimulateFlags, wishes: Wis
     }
     if (recorder !== undefined) totals.recording = recordingOf(recorder, result, flags.inspect!);
     if (flags.seed !== undefined) totals.transcript = digests.transcript;
+    // Process 1 ends on a signal only by its handler, which needs a turn.
+    await nextTurn();
   }
   return totals;
 };

@@ -8,6 +8,7 @@ import { parseFounders } from '../../core/ring/members.ts';
 import type { LOG_LEVELS } from '../../node/runtime/config/options.ts';
 import { configFrom } from '../../node/runtime/config/settings.ts';
 import type { Effective } from '../../node/runtime/config/settings.ts';
+import { quit } from '../../server/ending.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
 import type { ClusterMessage } from './local-cluster.ts';
 import { tuneCollector } from './node-flags.ts';
@@ -155,7 +156,7 @@ const untilSignal = (node: RunningNode): Promise<void> =>
     let signals = 0;
     const leave = (): void => {
       signals += 1;
-      if (signals > 1) process.exit(1);
+      if (signals > 1) return void quit(node, 1);
       void node.stop().then(() => {
         if (process.connected) process.disconnect();
         resolve();
