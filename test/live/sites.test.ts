@@ -92,6 +92,24 @@ sites('a client keeps to its site, asks all if told to, and moves when its site 
   }),
 );
 
+sites('status --wait ends only when the other site has a restore', () =>
+  withNodes(async ({ dir, url, nodes, start, run }) => {
+    const keys = Array.from({ length: 20 }, (_, at) => `k${at}`);
+    await start('a', { dataDir: join(dir, 'lost') });
+    for (const key of keys) await nodes.a.client().put(key, 'v');
+    await run('a', `backup ${dir}/backup`);
+    await nodes.a.stop();
+    const config = { siteExchangeIntervalMs: 3_600_000 };
+    const founding = { bootstrap: 'eu/a,us/b,us/c,us/d', siteN: { eu: 1 }, config };
+    for (const id of Object.keys(url)) await start(id, { ...founding, seeds: [url.a, url.b] });
+    await run('b', 'status --wait 1m');
+    await run('a', `restore ${dir}/backup`);
+    const verdict = JSON.parse(await run('b', 'status --wait 1m --json'));
+    for (const key of keys) assert.equal((await nodes.b.client().get(key)).text(), 'v', key);
+    assert.deepEqual(verdict.notCompared, []);
+  }),
+);
+
 sites('an operator adds a site, backs it up, and lets the first one leave', () =>
   withNodes(async ({ dir, url, nodes, start, run }) => {
     await start('a', { site: 'eu', n: 1 });

@@ -1,6 +1,8 @@
 import * as assert from 'node:assert/strict';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { rowKey } from '../../src/core/base/row-keys.ts';
+import { obstaclesAmong } from '../../src/node/clients/admin/safety.ts';
+import { Peers } from '../../src/node/cluster/peers/peers.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { cutOff, hostsOf } from '../../src/sim/world/sites.ts';
 import type { World, WorldOptions } from '../../src/sim/world/world.ts';
@@ -360,6 +362,30 @@ stories('a peer 150 ms away is never suspect, and a dead one is down', () => {
   assert.deepEqual([...seen], ['healthy']);
   world.crash(world.hosts[US]!, 'power-loss');
   until(world, 'it is down', () => view.healthOf(world.hosts[US]!.id) === 'down', 10_000);
+});
+
+stories('one comparison brings lost relays to all owners, and ends while more are lost', () => {
+  const made = sites({ config: { siteExchangeIntervalMs: 3_600_000 } });
+  const { world, ask, put } = made;
+  const isSafe = () => obstaclesAmong(world.hosts.map(({ node }) => node.status())).length === 0;
+  until(world, 'safety', isSafe, 60_000, 100);
+  world.clock.advance(3000);
+  const { send } = Peers.prototype;
+  using _ = { [Symbol.dispose]: () => (Peers.prototype.send = send) };
+  Peers.prototype.send = function (to, message) {
+    if (message.type !== 'relay') send.call(this, to, message);
+  };
+  const keys = fill(made, EU, 10);
+  world.clock.advance(500);
+  assert.deepEqual([isSafe(), textsAt(world, 'us', keys[0])], [true, ['', '', '']]);
+  for (const at of world.hosts.keys()) {
+    ask(at, { type: 'admin', command: 'sites.compare', args: {}, timeoutMs: 1000 }, 1);
+  }
+  for (let more = 0; !isSafe(); more++) {
+    assert.ok(more < 300, 'it never ends');
+    put(EU, 'later', { key: keyOfText(`more${more}`) }, 50);
+  }
+  for (const key of keys) assert.deepEqual(textsAt(world, 'us', key), ['v', 'v', 'v']);
 });
 
 stories.run();

@@ -5,7 +5,7 @@ import type { Client } from '../../client/index.ts';
 import { print, withClient } from '../data/data.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { printable } from '../shared/terminal.ts';
-import { answered, askEveryNode, statusOf } from './operator.ts';
+import { answered, ask, askEveryNode, statusOf } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { hasSites } from './site-status.ts';
 import {
@@ -25,10 +25,17 @@ type Verdict = {
   /** These nodes were not waited for, and may be behind. */
   readonly catchUpUnknown?: readonly string[];
   readonly fullDisks?: readonly string[];
+  /** These nodes would not compare with other sites, so theirs may lack writes. */
+  readonly notCompared?: readonly string[];
 };
+
+/** Gets the status of one node through a client of its own. */
+type Look = typeof statusOf;
 
 const POLL_MS = 500;
 const PROGRESS_MS = 5000;
+/** The comparison of sites gets this long whatever the limit, or a short one could never succeed. */
+const COMPARISON_MS_MIN = 15_000;
 const REASONS_SHOWN = 5;
 /** The node at --url may be the one that is restarting. */
 const PASSING: ReadonlySet<string> = new Set([
@@ -47,28 +54,70 @@ export const isPassing = (error: unknown): error is CoterieError =>
 export const waitUntilSafe = (flags: OperatorFlags, limitMs: number): Promise<void> =>
   withClient(flags, async (client) => {
     const dueMs = performance.now() + limitMs;
-    let toldMs = -Infinity;
-    for (;;) {
-      const first = await judge(client, flags);
-      // Nodes are asked at different moments, and one may pass a report on to another in between.
-      const found = first.verdict === 'safe' ? await judge(client, flags) : first;
-      const nowMs = performance.now();
-      if (found.verdict !== 'not yet' || nowMs >= dueMs) return conclude(found, flags);
-      if (flags.json !== true && nowMs - toldMs >= PROGRESS_MS) {
-        toldMs = nowMs;
-        process.stderr.write(printable(`waiting: ${reasonsText(found)}\n`));
-      }
-      await sleep(POLL_MS);
-    }
+    const found = await poll(flags, dueMs, () => judgeTwice(client, flags));
+    const needsComparison = found.verdict === 'safe' && found.site !== undefined;
+    conclude(needsComparison ? await compareSites(client, flags, dueMs) : found, flags);
   });
 
-const judge = async (client: Client, flags: OperatorFlags): Promise<Verdict> => {
+/** Each node is told only once, so writes that are missed later do not prolong the wait (RULES E4). */
+const compareSites = async (
+  client: Client,
+  flags: OperatorFlags,
+  dueMs: number,
+): Promise<Verdict> => {
+  const told = new Set<string>();
+  const notCompared: string[] = [];
+  const look: Look = async (own) => {
+    const status = await statusOf(own);
+    if (told.has(status.node)) return status;
+    await ask(own, 'sites.compare').catch((error: unknown) => {
+      if (!(error instanceof CoterieError)) throw error;
+      if (error.code !== 'FORBIDDEN' && !('commands' in error.details)) throw error;
+      notCompared.push(status.node);
+    });
+    told.add(status.node);
+    return statusOf(own);
+  };
+  const endMs = Math.max(dueMs, performance.now() + COMPARISON_MS_MIN);
+  const found = await poll(flags, endMs, () => judgeTwice(client, flags, look));
+  return { ...found, notCompared: notCompared.toSorted() };
+};
+
+const poll = async (
+  { json }: OperatorFlags,
+  dueMs: number,
+  next: () => Promise<Verdict>,
+): Promise<Verdict> => {
+  let toldMs = -Infinity;
+  for (;;) {
+    const found = await next();
+    const nowMs = performance.now();
+    if (found.verdict !== 'not yet' || nowMs >= dueMs) return found;
+    if (json !== true && nowMs - toldMs >= PROGRESS_MS) {
+      toldMs = nowMs;
+      process.stderr.write(printable(`waiting: ${reasonsText(found)}\n`));
+    }
+    await sleep(POLL_MS);
+  }
+};
+
+/** Nodes are asked at different moments, and one may pass a report on to another in between. */
+const judgeTwice = async (
+  client: Client,
+  flags: OperatorFlags,
+  look: Look = statusOf,
+): Promise<Verdict> => {
+  const first = await judge(client, flags, look);
+  return first.verdict === 'safe' ? judge(client, flags, look) : first;
+};
+
+const judge = async (client: Client, flags: OperatorFlags, look: Look): Promise<Verdict> => {
   try {
     const status = await statusOf(client);
     const site = hasSites(status) && { site: status.site };
     const never = whyNoneToSpare(status);
     if (never !== undefined) return { verdict: 'never', ...site, reasons: [never] };
-    const all = await askEveryNode(client, flags, statusOf);
+    const all = await askEveryNode(client, flags, look);
     const reasons = obstaclesIn([{ node: status.node, answer: status }, ...all]);
     const statuses = answered(all);
     return {
@@ -103,7 +152,7 @@ const conclude = (found: Verdict, { json }: OperatorFlags): void => {
 };
 
 const notesOn = (found: Verdict): string[] => {
-  const { site, votesUnknown = [], catchUpUnknown = [], fullDisks = [] } = found;
+  const { site, votesUnknown = [], catchUpUnknown = [], fullDisks = [], notCompared = [] } = found;
   // The writes of other sites reach a site through its first owners (RULES E4).
   const mayBeBehind = (nodes: readonly string[]): string =>
     `${nodes.join(', ')} may be behind${site === undefined ? '' : ', with the whole site'}`;
@@ -113,6 +162,8 @@ const notesOn = (found: Verdict): string[] => {
     catchUpUnknown.length > 0 &&
       `${mayBeBehind(catchUpUnknown)}: an earlier release does not report that`,
     fullDisks.length > 0 && `${mayBeBehind(fullDisks)}: a full disk cannot catch up`,
+    notCompared.length > 0 &&
+      `${notCompared.join(', ')} did not compare with other sites, whose writes may be missing: that needs an admin's token, and nodes of this release`,
   ].filter((note) => note !== false);
 };
 

@@ -3,6 +3,7 @@ import type { AdmissionDesk } from '../../requests/background/admission-desk.ts'
 import { handling } from '../../runtime/capability/capability.ts';
 import type { Capability, NodeBasics } from '../../runtime/capability/capability.ts';
 import type { Peers } from '../../cluster/peers/peers.ts';
+import type { CatchUp } from '../../repair/anti-entropy/catch-up.ts';
 import type { SiteLinkReport } from '../../runtime/telemetry/status.ts';
 import { answerSiteQuestion } from './site-answers.ts';
 import type { SiteAnswersDependencies } from './site-answers.ts';
@@ -18,12 +19,13 @@ type Dependencies = Pick<NodeBasics, 'state' | 'takesPart'> &
   SiteExchangeDependencies &
   SiteRelaysDependencies & {
     readonly admission: Pick<AdmissionDesk, 'served'>;
+    readonly catchUp: Pick<CatchUp, 'demands'>;
     readonly peers: Pick<Peers, 'sentBytes'>;
     readonly sites: SiteRequests;
   };
 
 export const otherSites = (dependencies: Dependencies): Capability => {
-  const { self, state, takesPart, admission, ring, rounds, sites } = dependencies;
+  const { self, state, takesPart, admission, catchUp, ring, rounds, sites } = dependencies;
   const exchange = new SiteExchange(dependencies);
   const reports = (): readonly SiteLinkReport[] => siteLinkReports(dependencies, exchange);
   return {
@@ -49,7 +51,13 @@ export const otherSites = (dependencies: Dependencies): Capability => {
         if (ring.otherSiteOf(node) !== undefined) exchange.want(node);
       },
     },
-    commands: { 'sites.links': (_, answer) => answer({ node: self, siteLinks: reports() }) },
+    commands: {
+      'sites.links': (_, answer) => answer({ node: self, siteLinks: reports() }),
+      'sites.compare': (_, answer) => {
+        catchUp.demands.compareWithOtherSites();
+        answer({ node: self });
+      },
+    },
     status: () => ({ siteLinks: reports() }),
     metrics: () => siteLinkMetrics(ring.inForce.site.name, reports()),
   };

@@ -51,6 +51,15 @@ export class Demands {
     if (theirs.has(peer)) this.#ask(peer);
   }
 
+  /** Restored rows and lost relays leave no trace here, so only a new comparison finds them (E4). */
+  compareWithOtherSites(): void {
+    const { behind, ring, self } = this.#parts;
+    for (const peer of this.#standings().keys()) {
+      if (ring.otherSiteOf(peer) !== undefined) behind.mayLack(self, peer);
+    }
+    this.#ask(self);
+  }
+
   /** Call it once each gossip round. */
   repeat(): void {
     for (const owner of new Map(this.#parts.behind.all()).keys()) this.#ask(owner);
