@@ -166,14 +166,14 @@ overwrites('an older sibling comes back, and last-write-wins shows it at no mome
     const write = observed[method].bind(observed);
     observed[method] = async (key, ...args) => {
       const result = await write(key, ...args);
-      for (const text of await newestOf(key)) shown.add(text);
+      for (const text of await newestOf(key)) shown.add(`${Buffer.from(key.name)} is ${text}`);
       return result;
     };
   }
   const selection = new Selection({ prefix: ['raced:'] });
   const source = new RestoreSource(folder, await manifestOf(folder), selection);
   await overwriteThrough(observed, source, { yes: true, json: true, timeout: 30_000 });
-  assert.deepEqual([...shown], ['newer']);
+  assert.deepEqual([...shown], ['raced:two is newer']);
   for (const key of HIDDEN) assert.deepEqual((await db.get(key)).texts(), ['older'], key);
   assert.deepEqual((await db.get('raced:two')).texts().toSorted(), ['newer', 'older']);
   assert.deepEqual(await newestOf('raced:two'), ['newer']);

@@ -15,6 +15,7 @@ import { RestoreNodes, reasonOf, restorePlanOf } from '../../src/cli/backup/rest
 import { Sources } from '../../src/cli/backup/sources.ts';
 import { strongTestOf } from '../../src/cli/backup/strong-keys.ts';
 import { Progress } from '../../src/cli/shared/progress.ts';
+import { SendWindow } from '../../src/cli/shared/send-window.ts';
 import type { Client } from '../../src/client/api/client.ts';
 import { connectOn } from '../../src/client/api/connect.ts';
 import type { BackupRow } from '../../src/core/backup/backup.ts';
@@ -42,12 +43,15 @@ export class CommandHost {
   readonly cutFrom: Set<Host> = new Set();
   /** A frame takes a random time up to this. */
   delayMsMax = 1;
+  /** All that this machine sends and receives shares one link of this rate. */
+  bytesPerMs = Infinity;
   /** Stories delay or fail an admin command for one node here, before it is sent. */
   before: (node: string, command: string) => unknown = () => undefined;
   readonly clock: LifeClock;
   readonly #world: World;
   readonly #random: Random;
   readonly #hangUps = new Map<() => void, Host>();
+  #linkFreeAtMs = 0;
 
   constructor(world: World) {
     this.#world = world;
@@ -81,9 +85,9 @@ export class CommandHost {
   readonly #reach: ClusterAccess['reach'] = async (cluster, { id }) => {
     const client = this.#connect(this.#world.hostOf(id).address, { cluster, node: id });
     const admin = client.admin.bind(client);
-    client.admin = async (command, args) => {
+    client.admin = async (command, args, options) => {
       await this.before(id, command);
-      return admin(command, args);
+      return admin(command, args, options);
     };
     try {
       await client.status();
@@ -126,7 +130,7 @@ export class CommandHost {
         remote: 'command',
         send: (frame) => {
           const copy = new Uint8Array(frame);
-          toClient(() => isOpen && client.received(copy));
+          toClient(() => isOpen && client.received(copy), this.#sendingMs(copy));
         },
         greeted: () => undefined,
         bufferedBytes: () => 0,
@@ -135,7 +139,8 @@ export class CommandHost {
       });
     });
     return {
-      send: (frame) => toNode(() => host.node === node && session?.received(frame)),
+      send: (frame) =>
+        toNode(() => host.node === node && session?.received(frame), this.#sendingMs(frame)),
       close: () => {
         isOpen = false;
         hangUp();
@@ -143,13 +148,19 @@ export class CommandHost {
     };
   }
 
-  #wayTo(host: Host): (arrival: () => unknown) => void {
+  #sendingMs({ length }: Uint8Array): number {
+    const nowMs = this.clock.monotonicMs();
+    this.#linkFreeAtMs = Math.max(nowMs, this.#linkFreeAtMs) + length / this.bytesPerMs;
+    return this.#linkFreeAtMs - nowMs;
+  }
+
+  #wayTo(host: Host): (arrival: () => unknown, sendingMs?: number) => void {
     const arrivals: (() => unknown)[] = [];
     const next = (): unknown =>
       this.cutFrom.has(host) ? this.clock.setTimeout(next, 200) : arrivals.shift()!();
-    return (arrival) => {
+    return (arrival, sendingMs = 0) => {
       arrivals.push(arrival);
-      this.clock.setTimeout(next, this.delayMsMax * this.#random.fraction());
+      this.clock.setTimeout(next, sendingMs + this.delayMsMax * this.#random.fraction());
     };
   }
 }
@@ -199,8 +210,9 @@ export const restore = async (
 ): Promise<Merge> => {
   const { client, clock } = access;
   const ring = await ownersOf(client);
-  const batches = new Batches(ring.partitions, await strongTestOf(client));
-  const nodes = new RestoreNodes(access, undefined);
+  const window = new SendWindow(clock, TIMEOUT_MS);
+  const batches = new Batches(ring.partitions, await strongTestOf(client), window);
+  const nodes = new RestoreNodes(access, window, undefined);
   const delivery = new Delivery(nodes, clock, ring, await restorePlanOf(client), TIMEOUT_MS);
   const deliver = delivery.deliver.bind(delivery);
   delivery.deliver = async (batch) => {

@@ -37,7 +37,7 @@ type RowsPage = Pick<BackupPage, 'node' | 'standing' | 'next'> & {
 const REREADS_MAX = 16;
 
 /** The sizes of pages that are asked for, and the time that one should take at most. */
-const PAGE_BYTES = { min: 64 * 1024, max: 1024 * 1024, aimMs: 1000 };
+const PAGE_BYTES = { min: 8 * 1024, max: 1024 * 1024, aimMs: 1000 };
 
 const NO_LEAVES = encodeHashes(Array.from({ length: LEAVES }, () => NO_HASH));
 
@@ -124,8 +124,13 @@ export class Holder {
     const bytesMax = this.source.pageBytes ?? min;
     const askedAtMs = this.#clock.monotonicMs();
     const page = await this.#ask<BackupPage>('backup.page', { ...args, bytesMax });
-    const growth = Math.min(2, aimMs / (this.#clock.monotonicMs() - askedAtMs));
-    this.source.pageBytes = Math.min(max, Math.max(min, Math.ceil(bytesMax * growth)));
+    const tookMs = Math.max(1, this.#clock.monotonicMs() - askedAtMs);
+    // A page may be far smaller than was asked for, and is then quick on any link.
+    const carried = Math.ceil((page.entries.length * aimMs) / tookMs);
+    this.source.pageBytes = Math.max(
+      tookMs > aimMs ? min : bytesMax,
+      Math.min(max, 2 * bytesMax, carried),
+    );
     return page;
   }
 

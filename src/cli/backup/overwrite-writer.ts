@@ -13,6 +13,7 @@ import { ask, statusOf } from '../admin/operator.ts';
 import { ownersOf } from '../admin/ring.ts';
 import { excessOf, keyLimitsOf } from '../import/key-limits.ts';
 import { KeyWriter } from '../import/write-key.ts';
+import type { SendWindow } from '../shared/send-window.ts';
 import type { PutValue, ShownValue, Siblings } from './shown-value.ts';
 
 type Settings = {
@@ -30,10 +31,15 @@ type Terms = {
 
 export class OverwriteWriter {
   readonly #client: Client;
+  readonly #window: SendWindow;
   readonly #terms: Terms;
   readonly #typed: KeyWriter;
 
-  static async open(client: Client, { n, w }: RestorePlan): Promise<OverwriteWriter> {
+  static async open(
+    client: Client,
+    window: SendWindow,
+    { n, w }: RestorePlan,
+  ): Promise<OverwriteWriter> {
     const { settings } = await ask<Settings>(client, 'config.show');
     const limit = (name: 'siblingsMax' | 'recordBytesMax'): number => {
       const setting = settings.find((each) => each.name === `replica.${name}`);
@@ -41,7 +47,7 @@ export class OverwriteWriter {
     };
     const ring = await ownersOf(client);
     const fewest = ring.owners.reduce((least, { owners }) => Math.min(least, owners.length), n);
-    return new OverwriteWriter(client, {
+    return new OverwriteWriter(client, window, {
       status: await statusOf(client),
       siblingsMax: limit('siblingsMax'),
       recordBytesMax: limit('recordBytesMax'),
@@ -50,14 +56,15 @@ export class OverwriteWriter {
     });
   }
 
-  private constructor(client: Client, terms: Terms) {
+  private constructor(client: Client, window: SendWindow, terms: Terms) {
     this.#client = client;
+    this.#window = window;
     this.#terms = terms;
-    const operate: Client['operate'] = (key, commands) =>
-      client.operate(key, commands, { r: terms.r, w: terms.w, dw: terms.w });
+    const operate: Client['operate'] = (key, commands, options) =>
+      client.operate(key, commands, { ...options, r: terms.r, w: terms.w, dw: terms.w });
     // Clients may have added to the key since its first piece, so it is never deleted.
     const { valueBytesMax } = keyLimitsOf(terms.status, false);
-    this.#typed = new KeyWriter({ operate }, valueBytesMax, 'keep');
+    this.#typed = new KeyWriter({ operate }, window, valueBytesMax, 'keep');
   }
 
   /** Why the cluster would refuse `value`, if so. */
@@ -65,7 +72,7 @@ export class OverwriteWriter {
     const { status, siblingsMax, recordBytesMax } = this.#terms;
     const limits = keyLimitsOf(status, isStrong);
     if (value.type !== 'siblings') return excessOf(value, limits);
-    const sizes = value.siblings.map((each) => (each === 'delete' ? 0 : each.value.length));
+    const sizes = value.siblings.map(sizeOf);
     if (sizes.length > siblingsMax) return `it has over ${siblingsMax} siblings`;
     if (sizes.some((size) => size > limits.valueBytesMax)) {
       return `it has over ${limits.valueBytesMax} bytes`;
@@ -77,7 +84,11 @@ export class OverwriteWriter {
   /** Returns why the key was refused after all, if so. Rejects with a CoterieError. */
   async write(key: Key, value: ShownValue, isStrong: boolean): Promise<string | undefined> {
     if (value.type === 'siblings') {
-      await this.#putAll(inputOf(key), value.siblings, isStrong);
+      const { siblings } = value;
+      const bytes = siblings.reduce((sum, each) => sum + sizeOf(each), 0);
+      await this.#window.send(bytes, (timeoutMs) =>
+        this.#putAll(inputOf(key), siblings, isStrong, timeoutMs),
+      );
       return undefined;
     }
     const outcome = await this.#typed.write(inputOf(key), value);
@@ -88,13 +99,19 @@ export class OverwriteWriter {
    * All writes have one context, so they replace what is there and not each other. Each is dated
    * before the last, so that a reader under last-write-wins sees only the first, also meanwhile.
    */
-  async #putAll(key: KeyInput, siblings: Siblings, isStrong: boolean): Promise<void> {
-    const context = await this.#contextOf(key, siblings[0]!);
+  async #putAll(
+    key: KeyInput,
+    siblings: Siblings,
+    isStrong: boolean,
+    timeoutMs: number,
+  ): Promise<void> {
+    const context = await this.#contextOf(key, siblings[0]!, timeoutMs);
     // With a context, the put of a strong key would fail if its holder renewed it meanwhile.
     const replacing = isStrong ? {} : { context, lastWriteWins: false };
+    const common = { ...replacing, w: this.#terms.w, strict: true, timeoutMs };
     const nowMs = this.#client.nowMs();
     for (const [at, sibling] of siblings.entries()) {
-      const options = { ...replacing, w: this.#terms.w, strict: true, writtenAtMs: nowMs - at };
+      const options = { ...common, writtenAtMs: nowMs - at };
       if (sibling === 'delete') await this.#client.delete(key, options);
       else await this.#client.put(key, sibling.value, { ...options, ttlMs: ttlMsOf(sibling) });
     }
@@ -104,9 +121,13 @@ export class OverwriteWriter {
    * No put replaces a counter or a collection, so a SET does that first. After a delete instead, a
    * refused put would leave the key with nothing.
    */
-  async #contextOf(key: KeyInput, newest: Siblings[number]): Promise<Uint8Array> {
+  async #contextOf(
+    key: KeyInput,
+    newest: Siblings[number],
+    timeoutMs: number,
+  ): Promise<Uint8Array> {
     const { r, w } = this.#terms;
-    const read = () => this.#client.get(key, { r, strict: true });
+    const read = () => this.#client.get(key, { r, strict: true, timeoutMs });
     const present = await read().catch((error: unknown) => {
       if (error instanceof CoterieError && error.code === 'WRONG_TYPE') return undefined;
       throw error;
@@ -116,11 +137,14 @@ export class OverwriteWriter {
       newest === 'delete'
         ? [['del'] as const]
         : [['set', newest.value] as const, ...expiring(ttlMsOf(newest), true)];
-    const { results } = await this.#client.operate(key, commands, { r, w, dw: w });
+    const { results } = await this.#client.operate(key, commands, { r, w, dw: w, timeoutMs });
     results.forEach(succeeded);
     return (await read()).context;
   }
 }
+
+const sizeOf = (sibling: Siblings[number]): number =>
+  sibling === 'delete' ? 0 : sibling.value.length;
 
 const ttlMsOf = ({ dueMs }: PutValue): number => Math.max(1, Math.ceil(dueMs - performance.now()));
 

@@ -3,6 +3,7 @@
  * newer ones and deletes. Without `--yes` it only reads, and prints a plan.
  */
 import { nodeDigest } from '../../adapters/node-digest.ts';
+import { systemClock } from '../../adapters/system-clock.ts';
 import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { BackupRow } from '../../core/backup/backup.ts';
@@ -17,6 +18,7 @@ import { print } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { Progress } from '../shared/progress.ts';
+import { SendWindow } from '../shared/send-window.ts';
 import { finishingKeys } from '../shared/signals.ts';
 import { printable } from '../shared/terminal.ts';
 import { filledSiteOf } from './asked-site.ts';
@@ -116,7 +118,11 @@ const rowRestorer = async (
 ): Promise<(row: BackupRow) => Promise<void>> => {
   const plan = await restorePlanOf(client);
   const modes = plan.modes.map((mode) => ({ ...mode, prefix: byteString(mode.prefix) }));
-  const writer = await OverwriteWriter.open(client, plan);
+  const writer = await OverwriteWriter.open(
+    client,
+    new SendWindow(systemClock, flags.timeout),
+    plan,
+  );
   const isStrongKey = await strongTestOf(client);
   const versionFloor = source.manifest.strong?.versionFloor ?? 0;
   let floorRaised: Promise<unknown> | undefined;

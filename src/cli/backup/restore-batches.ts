@@ -11,6 +11,7 @@ import { partitionOf } from '../../core/ring/ring.ts';
 import { versionIn } from '../../core/strong/register.ts';
 import { isHeader } from '../../node/requests/replica/incoming-records.ts';
 import { encodeStored, recordBytesIn, recordKey } from '../../node/storage/rows/stored.ts';
+import type { SendWindow } from '../shared/send-window.ts';
 
 /** A row of a page also has the name and the bytes under which the owners store it. */
 export type BatchRow = BackupRow & {
@@ -27,9 +28,16 @@ export type Batch = {
   bytes: number;
 };
 
-/** A larger record is a batch of its own, and travels in pieces of this size. */
+/** A larger record is a batch of its own, and travels in pieces. */
 export const BATCH_BYTES = 512 * 1024;
 const BATCH_ROWS: Readonly<Record<BatchKind, number>> = { page: 1000, records: 500, strong: 500 };
+
+/** The window has room for this many batches or pieces, so that all owners work at once. */
+const BATCHES_IN_WINDOW = 6;
+
+/** The size of the next batch or piece. */
+export const batchBytesIn = ({ bytes }: SendWindow): number =>
+  Math.min(BATCH_BYTES, Math.ceil(bytes / BATCHES_IN_WINDOW));
 
 /** Throws RangeError if a key that was strong would come back as a plain one. */
 export const checkWasPlain = (record: RecordOfKey): void => {
@@ -40,9 +48,11 @@ export const checkWasPlain = (record: RecordOfKey): void => {
 export class Batches {
   readonly #partitions: number;
   readonly #isStrong: (key: Key) => boolean;
+  readonly #window: SendWindow;
   readonly #open = new Map<BatchKind, Batch>();
 
-  constructor(partitions: number, isStrong: (key: Key) => boolean) {
+  constructor(partitions: number, isStrong: (key: Key) => boolean, window: SendWindow) {
+    this.#window = window;
     this.#partitions = partitions;
     this.#isStrong = isStrong;
   }
@@ -84,7 +94,7 @@ export class Batches {
     const hasRoom =
       open?.partition === partition &&
       open.rows.length < BATCH_ROWS[kind] &&
-      open.bytes + bytes <= BATCH_BYTES;
+      open.bytes + bytes <= batchBytesIn(this.#window);
     if (!hasRoom) {
       this.#open.set(kind, { kind, partition, rows: [row], bytes });
       return open;

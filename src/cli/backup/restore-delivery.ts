@@ -145,7 +145,7 @@ export class Delivery {
     const nodes = [...owners, ...this.#nodes.present];
     const node = nodes.find(({ id }) => !attempts.errors.has(id)) ?? nodes[0];
     if (node === undefined) return undefined;
-    const written = await this.#tried(node, attempts, () => sendRecords(node.client, batch.rows));
+    const written = await this.#tried(node, attempts, () => sendRecords(node, batch.rows));
     return written && { type: 'delivered', newer: 0, missed: [] };
   }
 

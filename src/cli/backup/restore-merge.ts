@@ -8,6 +8,7 @@ import { ownersOf } from '../admin/ring.ts';
 import { print } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
 import { Progress } from '../shared/progress.ts';
+import { SendWindow } from '../shared/send-window.ts';
 import { printable } from '../shared/terminal.ts';
 import { filledSiteOf } from './asked-site.ts';
 import { accessThrough } from './cluster-access.ts';
@@ -19,8 +20,6 @@ import type { RestoreSource } from './restore-source.ts';
 import { prepareStrongKeys, strongTestOf } from './strong-keys.ts';
 
 const BATCHES_IN_FLIGHT = 8;
-/** The client's default. */
-const TIMEOUT_MS = 5000;
 
 type RowSource = Pick<RestoreSource, 'batches' | 'refuse'>;
 type Missed = { readonly node: string; readonly reason: string; records: number };
@@ -35,10 +34,11 @@ export const mergeBackup = async (
   const ring = await ownersOf(client);
   const hasStrong = await prepareStrongKeys(client, flags, strong);
   if (features !== undefined) await ask(client, 'features.require', { features });
-  const batches = new Batches(ring.partitions, await strongTestOf(client));
   const access = accessThrough(client, flags);
-  const nodes = new RestoreNodes(access, features);
-  const timeoutMs = flags.timeout ?? TIMEOUT_MS;
+  const window = new SendWindow(access.clock, flags.timeout);
+  const batches = new Batches(ring.partitions, await strongTestOf(client), window);
+  const nodes = new RestoreNodes(access, window, features);
+  const { timeoutMs } = window;
   const delivery = new Delivery(nodes, access.clock, ring, await restorePlanOf(client), timeoutMs);
   const merge = new Merge(source, delivery, new Progress('records', source.total, !flags.json));
   try {

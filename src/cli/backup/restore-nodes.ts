@@ -8,12 +8,15 @@ import { PAGE_FORM } from '../../core/backup/restore-quorum.ts';
 import type { Status } from '../../index.ts';
 import type { RestorePlan } from '../../node/clients/backup/restore-pages.ts';
 import { ask, statusOf } from '../admin/operator.ts';
+import type { SendWindow } from '../shared/send-window.ts';
 import { nodesOfSite } from './asked-site.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 
 export type RestoreNode = {
   readonly id: string;
   readonly client: Client;
+  /** All nodes share it, as they share the command's link. */
+  readonly window: SendWindow;
   /** False for a released node. */
   readonly takesPages: boolean;
 };
@@ -40,14 +43,16 @@ export const reasonOf = ({ code, message }: CoterieError): string => `${code}: $
 
 export class RestoreNodes {
   readonly #access: ClusterAccess;
+  readonly #window: SendWindow;
   readonly #features: readonly string[] | undefined;
   readonly #present = new Map<string, RestoreNode>();
   readonly #absent = new Map<string, Absence>();
   readonly #reaching = new Map<string, Promise<void>>();
 
   /** `features` are those that the backup needs. */
-  constructor(access: ClusterAccess, features: readonly string[] | undefined) {
+  constructor(access: ClusterAccess, window: SendWindow, features: readonly string[] | undefined) {
     this.#access = access;
+    this.#window = window;
     this.#features = features;
   }
 
@@ -126,7 +131,7 @@ export class RestoreNodes {
       const features = this.#features;
       if (features !== undefined) await ask(client, 'features.require', { features });
       const { forms } = await restorePlanOf(client);
-      return { id, client, takesPages: forms.includes(PAGE_FORM) };
+      return { id, client, window: this.#window, takesPages: forms.includes(PAGE_FORM) };
     } catch (error) {
       await client.close('now');
       if (!(error instanceof CoterieError)) throw error;

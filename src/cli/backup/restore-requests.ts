@@ -1,6 +1,5 @@
 /** The requests by which one node gets a batch of a restore, whichever release it runs. */
 import { itemOfKey } from '../../client/calls/inputs.ts';
-import type { Client } from '../../client/index.ts';
 import type { BackupRow } from '../../core/backup/backup.ts';
 import { PAGE_FORM, cautiousView } from '../../core/backup/restore-quorum.ts';
 import type { Quorum } from '../../core/backup/restore-quorum.ts';
@@ -9,7 +8,7 @@ import type { PageTaken } from '../../node/clients/backup/restore-pages.ts';
 import { encodePage } from '../../node/repair/streaming/page.ts';
 import { ask } from '../admin/operator.ts';
 import { ownersOf } from '../admin/ring.ts';
-import { BATCH_BYTES } from './restore-batches.ts';
+import { BATCH_BYTES, batchBytesIn } from './restore-batches.ts';
 import type { Batch } from './restore-batches.ts';
 import type { RestoreNode } from './restore-nodes.ts';
 
@@ -30,7 +29,7 @@ export const sendBatch = async (
   quorum: Quorum,
 ): Promise<PageTaken> => {
   if (node.takesPages && page !== undefined) return sendPage(node, partition, page);
-  const { newer = 0 } = await sendRecords(node.client, rows);
+  const { newer = 0 } = await sendRecords(node, rows);
   return { ...(await receiptOf(node, partition, quorum)), newer };
 };
 
@@ -41,18 +40,21 @@ export const receiptOf = async (
   quorum: Quorum,
 ): Promise<PageTaken> => {
   if (node.takesPages) return sendPage(node, partition, NO_ROWS);
-  const [{ owners }, { nodes }] = await Promise.all([
-    ownersOf(node.client, undefined, partition),
-    ask<RingShown>(node.client, 'ring.show'),
-  ]);
+  const [{ owners }, { nodes }] = await node.window.send(0, () =>
+    Promise.all([
+      ownersOf(node.client, undefined, partition),
+      ask<RingShown>(node.client, 'ring.show'),
+    ]),
+  );
   const members = nodes.filter(({ target }) => target > 0).length;
   return { node: node.id, ...cautiousView(owners[0]!, members, quorum), newer: 0 };
 };
 
-export const sendRecords = (client: Client, rows: readonly BackupRow[]): Promise<Written> => {
-  if (rows[0]!.record.length > BATCH_BYTES) return sendInParts(client, rows[0]!);
+export const sendRecords = (node: RestoreNode, rows: readonly BackupRow[]): Promise<Written> => {
+  if (rows[0]!.record.length > BATCH_BYTES) return sendInParts(node, rows[0]!);
   const items = rows.map(({ key, record }) => [itemOfKey(key), record]);
-  return ask<Written>(client, 'restore.write', { rows: items });
+  const bytes = rows.reduce((sum, { key, record }) => sum + key.length + record.length, 0);
+  return send<Written>(node, bytes, 'restore.write', { rows: items });
 };
 
 /** Has a node report `holders` as behind. A released node reports nobody. */
@@ -60,18 +62,32 @@ export const reportMissed = async (
   node: RestoreNode,
   holders: readonly string[],
 ): Promise<void> => {
-  if (node.takesPages) await ask(node.client, 'restore.missed', { holders });
+  if (node.takesPages) await send(node, 0, 'restore.missed', { holders });
 };
 
+/** Even a small request waits for the window, or its time could run out behind a large one. */
+const send = <T>(
+  { client, window }: RestoreNode,
+  bytes: number,
+  command: string,
+  args: Readonly<Record<string, unknown>>,
+): Promise<T> =>
+  window.send(bytes, (timeoutMs) => client.admin(command, args, { timeoutMs }) as Promise<T>);
+
 const sendPage = (node: RestoreNode, partition: number, rows: Uint8Array): Promise<PageTaken> =>
-  ask<PageTaken>(node.client, 'restore.page', { form: PAGE_FORM, partition, rows });
+  send<PageTaken>(node, rows.length, 'restore.page', { form: PAGE_FORM, partition, rows });
 
 /** Sends a record that is too large for one frame. */
-const sendInParts = async (client: Client, { key, record }: BackupRow): Promise<Written> => {
+const sendInParts = async (node: RestoreNode, { key, record }: BackupRow): Promise<Written> => {
   for (let at = 0; ;) {
-    const bytes = record.subarray(at, at + BATCH_BYTES);
+    const bytes = record.subarray(at, at + batchBytesIn(node.window));
     const args = { key: itemOfKey(key), of: record.length, at, bytes };
-    const answer = await ask<Written & { readonly have: number }>(client, 'restore.part', args);
+    const answer = await send<Written & { readonly have: number }>(
+      node,
+      bytes.length,
+      'restore.part',
+      args,
+    );
     if (answer.have >= record.length) return answer;
     // The node says where to go on: it may have forgotten a piece, or received one twice.
     at = answer.have;

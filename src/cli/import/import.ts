@@ -1,5 +1,6 @@
 /** `coterie import`: copies the strings and collections of a running Redis into the cluster. */
 import type { Command } from 'commander';
+import { systemClock } from '../../adapters/system-clock.ts';
 import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
 import { counted } from '../../core/base/counted.ts';
@@ -11,6 +12,7 @@ import type { ConnectionFlags } from '../data/data.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { withDatabase } from '../shared/key-input.ts';
 import { Progress } from '../shared/progress.ts';
+import { SendWindow } from '../shared/send-window.ts';
 import { finishingKeys } from '../shared/signals.ts';
 import { note, printable } from '../shared/terminal.ts';
 import { keyLimitsOf } from './key-limits.ts';
@@ -110,7 +112,7 @@ const runImport = async (client: Client, flags: ImportFlags): Promise<void> => {
 const copyKeys = async (
   source: SourceConnection,
   client: Client,
-  { match = '*', json, db: database = 0 }: ImportFlags,
+  { match = '*', json, timeout, db: database = 0 }: ImportFlags,
   report: Report,
   stop: AbortSignal,
 ): Promise<number> => {
@@ -118,7 +120,8 @@ const copyKeys = async (
   const status = await statusOf(client);
   const { strong = [] } = await client.ring();
   const progress = new Progress('keys', total, json !== true);
-  const writer = new KeyWriter(client, keyLimitsOf(status, false).valueBytesMax);
+  const window = new SendWindow(systemClock, timeout);
+  const writer = new KeyWriter(client, window, keyLimitsOf(status, false).valueBytesMax);
   let unserved = 0;
   const copy = async (key: Uint8Array): Promise<void> => {
     const isStrong = strong.some((prefix) => byteString(key).startsWith(prefix));

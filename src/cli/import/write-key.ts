@@ -9,6 +9,7 @@ import type { CommandInput } from '../../client/calls/commands.ts';
 import { CoterieError } from '../../client/index.ts';
 import type { Client, KeyInput } from '../../client/index.ts';
 import { MEMBERS_MAX } from '../../node/runtime/config/datatype-limits.ts';
+import type { SendWindow } from '../shared/send-window.ts';
 import { bytesIn, skipped } from './source-keys.ts';
 import type { Entry, Gone, Skipped, SourceValue } from './source-keys.ts';
 
@@ -27,6 +28,7 @@ type Outcome = Copied | Skipped | Gone;
 
 export class KeyWriter {
   readonly #client: Pick<Client, 'operate'>;
+  readonly #window: SendWindow;
   readonly #pieceBytes: number;
   readonly #ifIncomplete: 'delete' | 'keep';
   /** Keys of several pieces take turns, since each piece keeps the owners busy. */
@@ -35,27 +37,35 @@ export class KeyWriter {
   /** `ifIncomplete` says what becomes of a key when a later piece is refused. */
   constructor(
     client: Pick<Client, 'operate'>,
+    window: SendWindow,
     pieceBytes: number,
     ifIncomplete: 'delete' | 'keep' = 'delete',
   ) {
     this.#ifIncomplete = ifIncomplete;
     this.#client = client;
+    this.#window = window;
     this.#pieceBytes = pieceBytes;
   }
 
   /** Rejects with a CoterieError if the cluster does not take a write. */
   write(key: KeyInput, value: TypedValue): Promise<Outcome> {
     const pieces = piecesOf(value, this.#pieceBytes);
-    if (pieces.length === 1) return writeKey(this.#client, key, value);
+    if (pieces.length === 1) return this.#send(key, value, 'replace');
     const written = this.#turn.then(() => this.#writePieces(key, pieces));
     this.#turn = written.catch(() => undefined);
     return written;
   }
 
+  #send(key: KeyInput, piece: TypedValue, how: 'replace' | 'add'): Promise<Outcome> {
+    return this.#window.send(bytesIn(piece.entries.flat()), (timeoutMs) =>
+      writeKey(this.#client, key, piece, how, timeoutMs),
+    );
+  }
+
   async #writePieces(key: KeyInput, pieces: readonly TypedValue[]): Promise<Outcome> {
     let bytes = 0;
     for (const [at, piece] of pieces.entries()) {
-      const outcome = await writeKey(this.#client, key, piece, at === 0 ? 'replace' : 'add');
+      const outcome = await this.#send(key, piece, at === 0 ? 'replace' : 'add');
       if (outcome.type === 'skipped' && at > 0) {
         if (this.#ifIncomplete === 'keep')
           return skipped(`${outcome.reason}; the key is incomplete`);
@@ -89,12 +99,13 @@ export const writeKey = async (
   key: KeyInput,
   value: TypedValue,
   how: 'replace' | 'add' = 'replace',
+  timeoutMs?: number,
 ): Promise<Outcome> => {
   for (let attempt = 1; ; attempt++) {
     const ttlMs = value.dueMs === undefined ? undefined : ttlMsUntil(value.dueMs);
     if (ttlMs !== undefined && ttlMs <= 0) return { type: 'gone' };
     try {
-      const { results } = await client.operate(key, commandsOf(value, ttlMs, how));
+      const { results } = await client.operate(key, commandsOf(value, ttlMs, how), { timeoutMs });
       results.forEach(succeeded);
       return { type: 'copied', bytes: bytesIn(value.entries.flat()) };
     } catch (error) {

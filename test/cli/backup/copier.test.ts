@@ -150,4 +150,13 @@ copies('an owner that is aside sends no pages that another can', async () => {
   assert.deepEqual([await outcome(), senders.includes(usual)], [WHOLE, false]);
 });
 
+copies('over a link of 1 Mbit/s no node counts as silent', async () => {
+  const { world, put } = clusterOf({ seed: 1, nodes: 3 });
+  for (let at = 0; at < 150; at++) put(0, 'v'.repeat(5000), { key: `k${at}` }, 10);
+  const commands = new CommandHost(world);
+  commands.bytesPerMs = 125;
+  const { rows, skipped } = await commands.run(world.hosts[0], backUp);
+  assert.deepEqual([rows.length, skipped], [150, []]);
+});
+
 copies.run();

@@ -116,6 +116,24 @@ deliveries('an overloaded owner is awaited for longer than a silent one', async 
   assert.equal((await run()).records, 1);
 });
 
+for (const [name, first, later, sizes] of [
+  ['1 Mbit/s', 125, 125, Array(100).fill(5000)],
+  ['1 Mbit/s with large records', 125, 125, [400_000, 5, 600_000]],
+  ['10 Mbit/s that fall to 4', 1250, 500, Array(150).fill(20_000)],
+]) {
+  deliveries(`a link of ${name} is kept busy, and no owner misses a batch`, async () => {
+    const { world, commands, run } = setUp(3, { partitions: 1 });
+    commands.bytesPerMs = first;
+    commands.delayMsMax = 50;
+    world.during(3000, () => (commands.bytesPerMs = later));
+    const beganMs = world.clock.nowMs;
+    const merge = await run(sizes.map((bytes, at) => rowOf(keyOfText(`k${at}`), bytes)));
+    assert.deepEqual([merge.records, merge.missed.size], [sizes.length, 0]);
+    const linkMs = (3 * sizes.reduce((a, b) => a + b)) / later;
+    assert.ok(world.clock.nowMs - beganMs < 1.25 * linkMs);
+  });
+}
+
 deliveries('a refused key keeps no other key of its batch out', async () => {
   const links = { ...DEFAULT_CONFIG.links, peerFrameBytesMax: 100_000 };
   const { commands, owners, holds } = setUp(1, { partitions: 1, config: { links } });

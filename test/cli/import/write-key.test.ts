@@ -1,6 +1,8 @@
 /** How a collection of several pieces is written, when the cluster refuses one of them. */
 import * as assert from 'node:assert/strict';
+import { systemClock } from '../../../src/adapters/system-clock.ts';
 import { KeyWriter } from '../../../src/cli/import/write-key.ts';
+import { SendWindow } from '../../../src/cli/shared/send-window.ts';
 import { CoterieError } from '../../../src/client/index.ts';
 import { suite } from '../../suite.ts';
 
@@ -16,7 +18,7 @@ const writerOf = (code, ifIncomplete) => {
     if (sent.length === 2) throw new CoterieError(code, 'refused');
     return { results: [] };
   };
-  return { sent, writer: new KeyWriter({ operate }, 4, ifIncomplete) };
+  return { sent, writer: new KeyWriter({ operate }, new SendWindow(systemClock), 4, ifIncomplete) };
 };
 
 writes('an incomplete key is deleted only if that is wanted', async () => {
