@@ -130,7 +130,8 @@ importing("an export, loaded by the guide's program, gives Redis its keys back",
     await store.pipeline(['SELECT 5', 'SET visits other', 'SELECT 0']);
   }
   const db = cluster.nodes[0].client();
-  for (const key of ['session:logged out', 'cart']) {
+  const raced = ['session:logged out', 'cart'];
+  for (const key of raced) {
     const { context } = await db.get(key);
     await db.put(key, 'beside a newer delete');
     await db.delete(key, { context });
@@ -145,6 +146,7 @@ importing("an export, loaded by the guide's program, gives Redis its keys back",
     "$0" "$1" export b | "$0" to-redis.mjs | redis-cli -u "$3" --pipe`;
   const args = ['-c', script, process.execPath, MAIN, cluster.nodes[0].url, redis.url];
   assert.match((await promisify(execFile)('sh', args, { cwd: dir })).stdout, /errors: 0/);
+  for (const key of raced) await db.delete(key);
   assert.deepEqual(await source.call('DEBUG DIGEST'), digest);
   assert.equal(await source.call('PEXPIRETIME set'), ':4102444800000');
 });

@@ -1,5 +1,8 @@
 /** Writes the value that a backup holds of one key as a new write, after checking the limits. */
+import { INTERNALS } from '../../client/api/internals.ts';
 import { expiring, succeeded } from '../../client/calls/commands.ts';
+import { keyOf } from '../../client/calls/inputs.ts';
+import type { WriteOptions } from '../../client/calls/options.ts';
 import { CoterieError } from '../../client/index.ts';
 import type { Client, KeyInput } from '../../client/index.ts';
 import { databaseOf } from '../../core/base/databases.ts';
@@ -110,11 +113,24 @@ export class OverwriteWriter {
     const replacing = isStrong ? {} : { context, lastWriteWins: false };
     const common = { ...replacing, w: this.#terms.w, strict: true, timeoutMs };
     const nowMs = this.#client.nowMs();
+    if (siblings[0] === 'delete') await this.#makePlain(key, { ...common, writtenAtMs: nowMs - 1 });
     for (const [at, sibling] of siblings.entries()) {
       const options = { ...common, writtenAtMs: nowMs - at };
-      if (sibling === 'delete') await this.#client.delete(key, options);
+      // In this mode the coordinator reads first, and so knows that the key is no longer typed.
+      if (sibling === 'delete') await this.#client.delete(key, { ...options, lastWriteWins: true });
       else await this.#client.put(key, sibling.value, { ...options, ttlMs: ttlMsOf(sibling) });
     }
+  }
+
+  /**
+   * The delete of a typed key, even of a deleted one, is typed too, and hides no later put (T6). Only
+   * a put makes the key plain, so this writes a value that has expired already.
+   */
+  async #makePlain(key: KeyInput, options: WriteOptions): Promise<void> {
+    const { executor, writer } = this.#client[INTERNALS];
+    await executor.whole(options, (timed) =>
+      writer.write(keyOf(key), new Uint8Array(), { ...timed, keptExpiry: 1 }),
+    );
   }
 
   /**
