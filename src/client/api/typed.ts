@@ -2,7 +2,7 @@
 import { CoterieError } from '../../core/base/errors.ts';
 import { isThenable } from '../../core/base/realms.ts';
 import type { KeyInput, KeyPart, ValueInput } from '../calls/inputs.ts';
-import { BOUNDS, LIFETIME, checkPlace } from '../calls/option-place.ts';
+import { BOUNDS, LIFETIME, checkPlace, withoutIndex } from '../calls/option-place.ts';
 import type {
   Applied,
   Change,
@@ -91,7 +91,7 @@ export class TypedClient<T> {
   /** Like `Client.range`, with the siblings of each row decoded. */
   range(group: KeyPart, options: RangeOptions = {}): Range<TypedRow<T>> {
     checkPlace(arguments, 1, BOUNDS);
-    const rows = this.#client.range(group, { ...options });
+    const rows = this.#client.range(group, withoutIndex(options));
     return withCursor(
       mapped(rows, (row) => this.#typed(row)),
       () => rows.cursor,
@@ -103,7 +103,7 @@ export class TypedClient<T> {
     options: DeleteRangeOptions = {},
   ): Promise<{ readonly deleted: number }> {
     checkPlace(arguments, 1, BOUNDS);
-    return this.#client.deleteRange(group, { ...options });
+    return this.#client.deleteRange(group, withoutIndex(options));
   }
 
   /** Like `Client.watch`, with the siblings of each state decoded. */
@@ -120,7 +120,7 @@ export class TypedClient<T> {
     options: WatchGroupOptions = {},
   ): AsyncGenerator<GroupChange<TypedRow<T>>, void, void> {
     checkPlace(arguments, 1, BOUNDS);
-    return mapped(this.#client.watchGroup(group, { ...options }), (change) =>
+    return mapped(this.#client.watchGroup(group, withoutIndex(options)), (change) =>
       change.caughtUp || change.reset ? change : this.#typed(change),
     );
   }

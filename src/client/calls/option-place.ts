@@ -7,16 +7,17 @@ export const LIFETIME = 'options, such as { ttlMs: 60000 }';
 export const BOUNDS = 'options, such as { from, to } or { limit }';
 export const PREFIX = 'options, such as { prefix }';
 
+const BARE_TYPES: ReadonlySet<string> = new Set(['number', 'bigint', 'string']);
+
 const isBare = (value: unknown): boolean =>
-  typeof value === 'object'
-    ? isDate(value) || isBytes(value)
-    : typeof value === 'number' ||
-      typeof value === 'bigint' ||
-      (typeof value === 'string' && value !== '');
+  BARE_TYPES.has(typeof value) || (value !== undefined && (isDate(value) || isBytes(value)));
 
 /** The first argument from the place `at` on. The index that an array gives its callback is none. */
 const givenAt = (args: IArguments, at: number): unknown => {
-  const isCallback = args.length > at + 1 && Array.isArray(args[args.length - 1]);
+  const isCallback =
+    args.length > at + 1 &&
+    typeof args[args.length - 2] === 'number' &&
+    Array.isArray(args[args.length - 1]);
   return isCallback ? undefined : (args[at] ?? args[at + 1]);
 };
 
@@ -29,7 +30,11 @@ export const checkPlace = (args: IArguments, at: number, form: string): void => 
   if (isBare(given)) throw refusal(form, given);
 };
 
-/** The same for a method of a handle, which takes no options at all. */
+/** For options that have passed `checkPlace`, and are passed on to another method. */
+export const withoutIndex = <Options>(options: Options): Partial<Options> =>
+  typeof options === 'number' ? {} : options;
+
+/** `checkPlace` for a method of a handle, which takes no options at all. */
 export const checkNoLifetime = (args: IArguments, at: number): void => {
   const given = givenAt(args, at) as { readonly ttlMs?: unknown } | undefined;
   if (!isBare(given) && given?.ttlMs === undefined) return;

@@ -143,7 +143,9 @@ calls('a lifetime or a bound in the place of options is refused', async () => {
       );
     }
   }
+  const missingBounds = [db, typed].map((to) => assert.rejects(to.deleteRange('g', null)));
   assert.deepEqual(heard, []);
+  await Promise.all(missingBounds);
 });
 
 story('methods serve as callbacks of arrays', async ({ client: db }) => {
