@@ -231,6 +231,7 @@ packaging('Node loads one copy of each entry, by import or require', async () =>
     assert.equal(require(`coterie/${entry}`), await import(`coterie/${entry}`));
   }
   assert.equal(require('coterie').CoterieError, require('coterie/client').CoterieError);
+  assert.equal(require('coterie').CoterieError.name, 'CoterieError');
 });
 
 packaging('the file for pages loads without a page', async () => {

@@ -75,7 +75,8 @@ export class CoterieError extends Error {
 
   /** Also knows the errors of another copy of this class, as from a bundle or a test runner. */
   static override [Symbol.hasInstance](value: unknown): boolean {
-    if (this !== CoterieError) return super[Symbol.hasInstance](value);
+    // Subclasses keep the usual test. If this line named the class, bundlers would rename it.
+    if (!Object.hasOwn(this.prototype, BRAND)) return super[Symbol.hasInstance](value);
     return typeof value === 'object' && value !== null && BRAND in value;
   }
 
