@@ -112,7 +112,8 @@ export type Storage = {
   /**
    * Applies all of `ops` in order in one atomic transaction, or none. `done` is called exactly
    * once, never within this call, in the order of the commits; after a failure every later commit
-   * fails too. The bytes of `ops` must not change until then.
+   * fails too. The bytes of `ops` must not change until then. Reads may show a durable commit
+   * shortly before `done`.
    */
   commit(ops: readonly StorageOp[], done: (result: CommitResult) => void): void;
   /** Whether a commit is a second late while other work holds all threads (RULES A25). */

@@ -81,9 +81,12 @@ export const storageContract = (name: string, open: () => StorageHarness): void 
     assert.equal(show(harness.storage().get('records', text('a'))), '1');
   });
 
-  it('a commit answers later, never within the call, and shows nothing until then', async (harness) => {
+  it('a commit answers later, never within the call, and changes no read of its turn', async (harness) => {
     let answers = 0;
+    assert.equal(harness.storage().get('records', text('a')), undefined);
     harness.storage().commit([put(text('a'), text('1'))], () => (answers += 1));
+    // LMDB's thread can finish the commit while this one is blocked.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
     assert.equal(answers, 0);
     assert.equal(harness.storage().get('records', text('a')), undefined);
     assert.deepEqual(harness.storage().range('records', { limit: 9 }), []);
