@@ -29,6 +29,8 @@ const TWO_SITES = {
     '--strong-site=eu',
     '--redis=127.0.0.1:0',
     '--request-timeout-ms=30000',
+    // A busy machine may stall a node for longer than the default, and it then refuses writes.
+    '--suspicion-down-after-ms=10000',
   ],
 };
 
