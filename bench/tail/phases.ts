@@ -159,6 +159,19 @@ const runBackgroundWork = async (timeline: Timeline, cluster: FilledCluster): Pr
   }
 };
 
+/** A node that is still returning, or aside, orders no keys, so its fault would delay nobody. */
+const untilVictimOrdersKeys = async (
+  timeline: Timeline,
+  { operator }: FilledCluster,
+): Promise<void> => {
+  await timeline.pause(0.5);
+  await operator.until(
+    'no node to be aside',
+    async () => !(await operator.status(0)).aside?.length,
+  );
+  await timeline.pause(0.2);
+};
+
 export const runCoterie = async (plan: Plan): Promise<Run> => {
   const settings = { COTERIE_STREAMS_BYTES_PER_SECOND_MIN: '0' };
   const nodeOptions = { redisPorts: await freePorts(1), settings };
@@ -173,7 +186,11 @@ export const runCoterie = async (plan: Plan): Promise<Run> => {
     const { nodes } = cluster;
     const addresses = [nodes.addresses[0]!, ...nodes.redisUrls];
     const run = await underLoad({ ...plan, system: 'coterie', addresses }, async (timeline) => {
-      await runFaults(timeline, { servers: nodes, healthy: () => nodes.healthy() });
+      await runFaults(timeline, {
+        servers: nodes,
+        beforeFault: () => untilVictimOrdersKeys(timeline, cluster),
+        healthy: () => nodes.healthy(),
+      });
       await runBackgroundWork(timeline, cluster);
     });
     if (run.phases.every(({ megabytesPerSecond }) => megabytesPerSecond === undefined)) return run;
