@@ -32,6 +32,12 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/core/datatypes/draft', 'isInRecord ||', '']],
     story: ['test/sim/expiry-stories', 'a DEL of expired siblings'],
   },
+  // Seeds do not send puts with an old context and DELs to one key.
+  {
+    name: 'a DEL that leaves a plain value which a later sibling hides (T2)',
+    changes: [['src/node/features/operations/round', '|| hasPlainValue(open.record, nowMs)', '']],
+    story: ['test/client/api/hidden-values', 'each command that deletes'],
+  },
   // Another side must begin the key anew before the DEL, without having seen its expiry.
   {
     name: 'a DEL that keeps the expiry of an expired copy (T2)',

@@ -1,4 +1,5 @@
 /** Changes a string by compare-and-set at the node that orders its key (RULES T11). */
+import { sameBytes } from '../../core/base/bytes.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { setting, succeeded } from '../calls/commands.ts';
@@ -8,12 +9,14 @@ import { checkSetOptions, checkTtlMs } from '../calls/option-checks.ts';
 import type { Modification, SetOptions } from '../calls/options.ts';
 import { onlyValueOf } from '../calls/values.ts';
 import type { Values } from '../calls/values.ts';
-import type { Timed } from './executor.ts';
+import type { Executor, Timed } from './executor.ts';
 import type { Internals } from './internals.ts';
 import { sendCommands } from './operate.ts';
 import type { Reader } from './reader.ts';
 
 const OLD_NODE = 'modify needs nodes of 0.4.0 or later, and an older one orders this key';
+const HIDDEN =
+  'a put has raced a delete or an expiry of this key: set the value to keep, or delete the key';
 
 /** A fallback's copy counts towards R, but may come from a lone owner that has missed a logout. */
 const readOwners = async (reader: Reader, key: Key, timed: Timed<SetOptions>): Promise<Values> => {
@@ -28,6 +31,26 @@ const readOwners = async (reader: Reader, key: Key, timed: Timed<SetOptions>): P
   });
 };
 
+/** Throws if the key has a plain value that operations do not see (T5), since no try could succeed. */
+const checkNotHidden = async (executor: Executor, key: Key, timed: Timed): Promise<void> => {
+  const run = (name: string): Promise<unknown> =>
+    sendCommands(
+      executor,
+      { key, commands: [{ name, args: [] }], stopsAtError: true },
+      timed,
+      'write',
+    )
+      // Neither command changes anything, so its failure must not make the outcome unknown.
+      .then(
+        ({ results }) => results[0],
+        () => undefined,
+      );
+  // A signed token allows PTTL, but not EXISTS. It gives -2 if there is no key.
+  if ((await run('pttl')) !== -2n) return;
+  const { text } = ((await run('noplain')) ?? {}) as { text?: string };
+  if (text?.startsWith('PLAIN')) throw new CoterieError('TOO_MANY_SIBLINGS', HIDDEN);
+};
+
 export const modify = (
   { executor, reader, updater }: Internals,
   key: Key,
@@ -39,8 +62,10 @@ export const modify = (
   if (ttlMs !== undefined) checkTtlMs(ttlMs);
   return executor.whole(options, (timed) => {
     const turn = { key, options: timed, kind: 'modify' } as const;
+    let refused: Uint8Array | undefined;
     return updater.inTurn(turn, async () => {
       const old = onlyValueOf(await readOwners(reader, key, timed), 'modify');
+      if (old && refused && sameBytes(old, refused)) await checkNotHidden(executor, key, timed);
       // It gets a copy, which it may edit in place.
       const made = await updater.changed(turn, change(old && bytesOf(old)));
       if (made === undefined) return old;
@@ -50,6 +75,7 @@ export const modify = (
       const operation = { key, commands: setting(value, ttlMs, condition), stopsAtError: true };
       const [result] = (await sendCommands(executor, operation, timed, 'write')).results;
       if (result === null) {
+        refused = old;
         throw new CoterieError('CONDITION_NOT_MET', 'the key changed after each read of modify');
       }
       if ((result as { text: string }).text === 'ERR syntax error') {

@@ -50,8 +50,8 @@ export type Write = {
   readonly limits: DatatypeLimits;
   /** For a key that a change leaves without an expiry, unless its expiry was taken away. */
   readonly defaultTtlMs?: number | undefined;
-  /** Whether the key's record has expired content, which its state may lack (RULES T5). */
-  readonly holdsExpired?: boolean;
+  /** Whether the key's record has expired content or a plain value, which its state may lack (T5). */
+  readonly mayHideContent?: boolean;
 };
 
 /** Up to so many members or fields, a scan answers with one page. */
@@ -195,14 +195,15 @@ export class Draft {
 
   /**
    * Whether there was a key. Its expiry stays, for what is added elsewhere at the same time. An
-   * expired key is removed too, or a renewal that this copy has missed would bring it back.
+   * expired key is removed too, or a renewal that this copy has missed would bring it back. So is a
+   * plain value that a later sibling hides, since a get still shows it.
    */
   delete(): boolean {
     if (this.type !== 'none') {
       this.clear();
       return true;
     }
-    const isInRecord = this.#state === this.#before && this.#write.holdsExpired === true;
+    const isInRecord = this.#state === this.#before && this.#write.mayHideContent === true;
     if (isInRecord || datatypeOf(this.#state) !== 'none') this.removeExpired();
     return false;
   }

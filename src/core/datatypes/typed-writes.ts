@@ -1,7 +1,7 @@
 /** How a typed state becomes a sibling, and what a plain put does to a typed record (RULES T4–T6). */
 import { whole } from '../base/slices.ts';
 import type { PutId } from '../base/ids.ts';
-import { expired, knowsPut } from '../record/record.ts';
+import { expired, knowsPut, liveSiblings } from '../record/record.ts';
 import type { CausalContext, Mint, RecordOfKey, Sibling } from '../record/record.ts';
 import type { Dot } from '../record/vector.ts';
 import { contentTypeOf, datatypeOf, expiryOf } from './content.ts';
@@ -62,6 +62,10 @@ export const hasExpiredContent = (
 ): boolean =>
   siblings.some((it) => expired(it, nowMs) && it.value !== 'tombstone' && !isDeleted(it)) ||
   (expiryOf(state) <= nowMs && datatypeOf(state) !== 'none');
+
+/** Whether the record has a value that a put wrote, and that has not expired. */
+export const hasPlainValue = (record: RecordOfKey, nowMs: number): boolean =>
+  liveSiblings(record).some((it) => it.isTyped !== true && !expired(it, nowMs));
 
 export type PutOverTyped =
   | { readonly type: 'wrong type'; readonly found: string }

@@ -1,6 +1,7 @@
 /** The commands that operations are made of, by name. */
-import { EMPTY_RECORD, expired, liveSiblings } from '../../record/record.ts';
+import { EMPTY_RECORD } from '../../record/record.ts';
 import { CommandError, OK } from '../results.ts';
+import { hasPlainValue } from '../typed-writes.ts';
 import { DATA_COMMANDS } from './data.ts';
 import { EVAL_COMMANDS } from './scripts.ts';
 import { reading, writing } from './spec.ts';
@@ -19,7 +20,7 @@ const MEMORY = reading(0, (draft) => {
  * node that applies writes can tell. An older release answers that it is unknown.
  */
 const NO_PLAIN = writing(0, ({ nowMs }, _, { record = EMPTY_RECORD }) => {
-  if (liveSiblings(record).every((it) => it.isTyped === true || expired(it, nowMs))) return OK;
+  if (!hasPlainValue(record, nowMs)) return OK;
   throw new CommandError('PLAIN the key has a value that a put wrote');
 });
 

@@ -13,6 +13,7 @@ import { applying, isReadOnly } from '../../../core/datatypes/operation.ts';
 import type { Outcome } from '../../../core/datatypes/operation.ts';
 import { isError } from '../../../core/datatypes/results.ts';
 import { isOvertaken, isPlainSet } from '../../../core/datatypes/stamped-set.ts';
+import { hasPlainValue } from '../../../core/datatypes/typed-writes.ts';
 import { EMPTY_RECORD } from '../../../core/record/record.ts';
 import type { SegmentId } from '../../../core/record/segment-list.ts';
 import type { OperationCommand, OperationReply } from '../../../wire/operation-messages.ts';
@@ -126,7 +127,8 @@ function* computed(
   const { nowMs, id, writer, mark } = open.write;
   const limits = limitsWith(config, features.enabled);
   const defaultTtlMs = defaultsOf(prefixDefaults, key).ttlMs;
-  const write = { nowMs, id, writer, mark, limits, defaultTtlMs, holdsExpired: open.holdsExpired };
+  const mayHideContent = open.holdsExpired || hasPlainValue(open.record, nowMs);
+  const write = { nowMs, id, writer, mark, limits, defaultTtlMs, mayHideContent };
   const { partition } = ring.placeOf(key);
   const version = ring.versionOf(partition);
   const firstTurn = turns.counts.turns;
