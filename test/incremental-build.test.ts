@@ -9,9 +9,12 @@ import { suite } from './suite.ts';
 
 const builds = suite('the build');
 
-const writerOf = (folder, name) => `import * as fs from 'node:fs';
-  fs.mkdirSync('${folder}', { recursive: true });
-  fs.writeFileSync('${folder}/${name}', '');`;
+const writerOf = (...paths) => `import * as fs from 'node:fs';
+  import { dirname } from 'node:path';
+  for (const path of ${JSON.stringify(paths)}) {
+    fs.mkdirSync(dirname(path), { recursive: true });
+    fs.writeFileSync(path, '');
+  }`;
 
 const builtProject = () => {
   const cwd = fs.mkdtempSync(join(tmpdir(), 'coterie-build-'));
@@ -33,8 +36,8 @@ const builtProject = () => {
   fs.symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'));
   write('tsconfig.json', fs.readFileSync(join(ROOT, 'tsconfig.json')));
   write('package.json', '{ "type": "module" }');
-  write('src/inspector/build/page.ts', writerOf('dist/src/inspector/page', 'page.js'));
-  write('src/build/bundles.ts', writerOf('dist/client', 'coterie.js'));
+  write('src/inspector/build/page.ts', writerOf('dist/src/inspector/page/page.js'));
+  write('src/build/bundles.ts', writerOf('dist/client/coterie.js', 'dist/src/bundle/command.js'));
   write('src/a.ts', "export { b } from './b.ts';");
   write('src/b.ts', 'export const b: number = 1;');
   write('test/a.test.ts', "import '../src/a.ts';");
@@ -45,7 +48,12 @@ const builtProject = () => {
 };
 
 const ALL_STEPS = ['source', 'inspector', 'library', 'tests'];
-const DERIVED = ['client/coterie.js', 'src/a.d.ts', 'src/inspector/page/page.js'];
+const DERIVED = [
+  'client/coterie.js',
+  'src/a.d.ts',
+  'src/bundle/command.js',
+  'src/inspector/page/page.js',
+];
 
 builds('writes only what has changed, and leaves nothing stale', () => {
   using project = builtProject();

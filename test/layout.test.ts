@@ -32,7 +32,7 @@ const EXCEPTIONS = {
   'src/sim': `${LAYERS.sim} adapters client`,
   'src/sim/runner': `${LAYERS.sim} client`,
   'src/inspector/page': 'core inspector preact @preact/signals charts',
-  'src/inspector/build': 'actors inspector esbuild elkjs xstate node:',
+  'src/inspector/build': 'actors inspector build esbuild elkjs xstate node:',
 };
 
 /**

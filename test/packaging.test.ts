@@ -1,6 +1,6 @@
 /** What is installed and what is published: licences of every dependency, and nothing that is not needed. */
 import * as assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import {
   mkdirSync,
   mkdtempSync,
@@ -15,12 +15,19 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
+import { CLIENT_BUNDLE } from '../src/build/client-bundle.ts';
 import { NODE_FLAGS } from '../src/cli/run/node-flags.ts';
+import { MAIN } from './launch.ts';
 import { suite } from './suite.ts';
 
 const packaging = suite('the package');
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const json = <T>(path: string): T => JSON.parse(readFileSync(join(ROOT, path), 'utf8')) as T;
+
+const scriptsIn = (folder) =>
+  readdirSync(join(ROOT, folder))
+    .filter((name) => /\.c?js$/.test(name))
+    .map((name) => `${folder}/${name}`);
 
 type Locked = {
   readonly version: string;
@@ -111,7 +118,9 @@ packaging('what is packed is what a user runs or reads, and no more', async () =
     paths.filter((path) => /test|bench(?!marks\.md)|inspector\/build|\.map$/.test(path)),
     [],
   );
-  for (const needed of ['dist/src/cli/main.js', 'dist/src/index.js', 'dist/src/index.d.ts']) {
+  const { bin, exports } = json('package.json');
+  const named = JSON.stringify([bin, exports]).match(/dist\/[^"]+/g);
+  for (const needed of ['dist/src/cli/main.js', ...named, ...scriptsIn('dist/src/bundle')]) {
     assert.ok(paths.includes(needed), `${needed} is missing`);
   }
   for (const [, link] of readFileSync(join(ROOT, 'README.md'), 'utf8').matchAll(/\]\(([^)#]+)/g)) {
@@ -122,7 +131,63 @@ packaging('what is packed is what a user runs or reads, and no more', async () =
     assert.ok(paths.includes(`src/docs/${page}`), `${page} is missing`);
   }
   // Much more than today is something that was packed by mistake.
-  assert.ok(packed.unpackedSize < 8_000_000, `${packed.unpackedSize} bytes`);
+  assert.ok(packed.unpackedSize < 6_500_000, `${packed.unpackedSize} bytes`);
+});
+
+/** A minified file does not name its inputs, so its entry is bundled again to find them. */
+const MINIFIED = {
+  'dist/src/inspector/page/page.js': {
+    entryPoints: ['src/inspector/page/page.tsx'],
+    external: ['charts'],
+  },
+  'dist/client/coterie.js': {
+    entryPoints: ['dist/src/client/browser.js'],
+    alias: CLIENT_BUNDLE.alias,
+  },
+};
+
+packaging('every bundle has the licence of each package that it includes', async () => {
+  await promisify(execFile)(process.execPath, ['dist/src/build/light-package.js'], { cwd: ROOT });
+  const folders = ['src/bundle', 'src/inspector/page', 'client', 'coterie-client'];
+  const found = new Set();
+  for (const path of folders.flatMap((folder) => scriptsIn(`dist/${folder}`))) {
+    const text = readFileSync(join(ROOT, path), 'utf8');
+    const again = { absWorkingDir: ROOT, bundle: true, format: 'esm', write: false };
+    const readable =
+      path in MINIFIED ? (await build({ ...again, ...MINIFIED[path] })).outputFiles[0].text : text;
+    for (const [, name] of readable.matchAll(/^\/\/ .*node_modules\/((?:@[^/]+\/)?[^/]+)/gm)) {
+      const licence = readFileSync(join(ROOT, 'node_modules', name, 'LICENSE'), 'utf8');
+      assert.ok(text.includes(licence), `${path} lacks the licence of ${name}`);
+      found.add(name);
+    }
+  }
+  const page = readFileSync(join(ROOT, 'src/docs/licences.md'), 'utf8');
+  const [section] = /## Inside[^#]+/.exec(page);
+  assert.deepEqual(found, new Set([...section.matchAll(/`(.+?)`/g)].map(([, name]) => name)));
+});
+
+/** The stack trace of a command whose output throws. */
+const crashOf = (flags = [], env = {}) => {
+  const crash = 'data:text/javascript,process.stdout.write = () => { throw new Error() }';
+  const args = [...flags, '--import', crash, MAIN, 'config', '--effective', '--json'];
+  return spawnSync(process.execPath, args, { encoding: 'utf8', env }).stderr;
+};
+
+packaging('the command runs from the bundle, and its stack traces name functions', () => {
+  assert.match(crashOf(), /at print \(.*\/dist\/src\/bundle\/[\w-]+\.js:\d+:\d{1,2}\)/);
+});
+
+packaging('with a planted bug, the command runs the files that hold the bug', () => {
+  const plant = ['--import', join(ROOT, 'dist/test/mutants/plant.js')];
+  assert.match(crashOf(plant, { MUTANT_CHANGES: '[]' }), /at print \(.*\/dist\/src\/cli\//);
+});
+
+packaging('the command and the library share one copy of each module', () => {
+  const modules = scriptsIn('dist/src/bundle').flatMap((path) => [
+    ...new Set(readFileSync(join(ROOT, path), 'utf8').match(/(?<=^\/\/ )dist\/.*/gm)),
+  ]);
+  assert.ok(modules.includes('dist/src/cli/run/start.js') && modules.includes('dist/src/index.js'));
+  assert.equal(new Set(modules).size, modules.length);
 });
 
 packaging('a program that is bundled as CommonJS runs a node, and its admin listener', async () => {

@@ -1,4 +1,4 @@
-/** Writes the files that programs load. Run it from the root, after `tsc`. */
+/** Writes the files that programs and the command load. Run it from the root, after `tsc`. */
 import { readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
@@ -6,10 +6,14 @@ import { CLIENT_BUNDLE, CLIENT_ENTRIES } from './client-bundle.ts';
 import { writeCommonJs } from './commonjs.ts';
 import { declarationsOf } from './declarations.ts';
 
-// Node spends most of an import on finding and linking files, so it gets a few large ones.
+// Node spends most of an import on finding and linking files, so it gets a few large ones. They are
+// not minified, so that a stack trace names its functions.
 await build({
   entryPoints: {
+    'bundle-warning': 'dist/src/adapters/bundle-warning.js',
     'start-node': 'dist/src/index.js',
+    command: 'dist/src/cli/command.js',
+    sim: 'dist/src/sim/simulator.js',
     ...Object.fromEntries(CLIENT_ENTRIES.map((name) => [name, `dist/src/client/${name}.js`])),
   },
   bundle: true,
@@ -22,10 +26,10 @@ await build({
   outdir: 'dist/src/bundle',
   logLevel: 'warning',
 });
-// The warning must load before any dependency, which a part of the bundle would not.
+// The warning must load before any dependency, so it is an entry of its own.
 writeFileSync(
   'dist/src/bundle/node.js',
-  "import '../adapters/bundle-warning.js';\nexport * from './start-node.js';\n",
+  "import './bundle-warning.js';\nexport * from './start-node.js';\n",
 );
 
 await build({

@@ -7,6 +7,7 @@ import { getMachine } from '../../actors/get.ts';
 import { chartOf } from '../host/chart.ts';
 import type { Machine } from '../host/chart.ts';
 import { chartSource } from './chart-source.ts';
+import { licenceNotices } from './licence-notices.ts';
 
 const compiledChart: Plugin = {
   name: 'compiled chart',
@@ -25,7 +26,7 @@ export const CLIENT_BUNDLE = {
   format: 'esm',
   target: 'es2022',
   alias: { xstate: './dist/src/client/small-xstate.js' },
-  plugins: [compiledChart],
+  plugins: [compiledChart, licenceNotices],
   logLevel: 'warning',
 } satisfies BuildOptions;
 

@@ -1,24 +1,19 @@
 /** Builds the client and its adapters for tools whose `require` cannot load an ES module, such as Jest. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { build } from 'esbuild';
 import { CLIENT_ENTRIES, NODE_CLIENT_BUNDLE } from './client-bundle.ts';
-
-/** `ws` is included, since under jsdom Jest would take its stub for browsers. */
-const INCLUDED = ['cbor-x', 'ws'];
-
-const noticeOf = (name: string): string =>
-  `/* This file includes ${name}:\n\n${readFileSync(`node_modules/${name}/LICENSE`, 'utf8')}*/`;
 
 /** `types` leads from `folder` to the declarations of the ES modules. */
 export const writeCommonJs = async (folder: string, types: string): Promise<void> => {
   const contents = CLIENT_ENTRIES.map((name) => `export * as "${name}" from './${name}.js';`);
   // Jest's jsdom has no such globals.
   const globals = "'use strict';\nconst { TextDecoder, TextEncoder } = require('node:util');";
+  // `ws` is included, since under jsdom Jest would take its stub for browsers.
   await build({
     ...NODE_CLIENT_BUNDLE,
     stdin: { contents: contents.join('\n'), resolveDir: 'dist/src/client' },
     format: 'cjs',
-    banner: { js: [...INCLUDED.map(noticeOf), globals].join('\n') },
+    banner: { js: globals },
     define: { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' },
     outfile: `${folder}/shared.cjs`,
   });

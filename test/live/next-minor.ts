@@ -38,7 +38,7 @@ const LATER = {
 /** Its main module; the copy is made in `dir` when it is first asked for. */
 export const nextMinorIn = (dir: string): string => {
   const copy = join(dir, 'next-minor');
-  const main = join(copy, 'src/cli/main.js');
+  const main = join(copy, 'src/cli/command.js');
   if (existsSync(main)) return main;
   for (const folder of ['src', 'actors']) {
     cpSync(join(BUILT, folder), join(copy, folder), { recursive: true });

@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
+import { COMMAND_PATH } from '../../adapters/command-path.ts';
 import { holderOfDataDirectory, lockDataDirectory } from '../../adapters/data-lock.ts';
 import type { ProcessFault, ProcessState, SiteFault } from '../../inspector/data/records.ts';
 import { freePorts, isFree } from './free-ports.ts';
@@ -160,7 +160,7 @@ export class LocalCluster {
     for (const each of this.#seats) if (each !== seat) args.push('--seed', each.url);
     if (faults === 'allowed') args.push('--allow-faults');
     if (values === 'shown') args.push('--show-values');
-    const child = fork(fileURLToPath(new URL('../main.js', import.meta.url)), args, {
+    const child = fork(COMMAND_PATH, args, {
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
       execArgv: [...process.execArgv, ...NODE_FLAGS],
       // In a process group of its own: Ctrl-C reaches only us, and we drain the nodes.

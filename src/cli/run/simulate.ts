@@ -4,8 +4,9 @@ import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { resolve } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { pathToFileURL } from 'node:url';
 import type { Command } from 'commander';
+import { COMMAND_PATH } from '../../adapters/command-path.ts';
 import { nodeDigest } from '../../adapters/node-digest.ts';
 import type { Basket } from '../../sim/checkers/baskets.ts';
 import { RunRecorder } from '../../inspector/recorder/recording.ts';
@@ -254,10 +255,8 @@ const count = (totals: Totals, part: Omit<Totals, 'first'>): void => {
 
 const runElsewhere = (args: readonly string[]): Promise<Totals> =>
   new Promise((resolve, reject) => {
-    const main = fileURLToPath(new URL('../main.js', import.meta.url));
-    const child = spawn(process.execPath, [main, 'simulate', '--jobs', '1', '--json', ...args], {
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
+    const line = [COMMAND_PATH, 'simulate', '--jobs', '1', '--json', ...args];
+    const child = spawn(process.execPath, line, { stdio: ['ignore', 'pipe', 'pipe'] });
     const said = { stdout: '', stderr: '' };
     child.stdout.on('data', (chunk) => (said.stdout += String(chunk)));
     child.stderr.on('data', (chunk) => (said.stderr += String(chunk)));

@@ -6,6 +6,7 @@ import { copyFileSync, mkdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import type { Plugin } from 'esbuild';
+import { licenceNotices } from '../../build/licence-notices.ts';
 import { packCharts } from '../data/packed-charts.ts';
 import { layOutCharts } from './charts.ts';
 
@@ -35,6 +36,6 @@ await build({
   target: 'es2022',
   charset: 'utf8',
   logLevel: 'warning',
-  plugins: [chartsModule],
+  plugins: [chartsModule, licenceNotices],
 });
 for (const name of ['index.html', 'icon.svg']) copyFileSync(`${SOURCE}${name}`, `${OUTPUT}${name}`);
