@@ -3,8 +3,21 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { DEFAULT_CONFIG } from '../src/node/runtime/config/config.ts';
 
 export const MAIN = fileURLToPath(new URL('../src/cli/main.js', import.meta.url));
+
+/** The command from its compiled files, for a test that spies on one of them. */
+export const UNBUNDLED = fileURLToPath(new URL('../src/cli/command.js', import.meta.url));
+
+/** On a busy machine, a node that is only starved must not count as down or stalled, nor step aside. */
+export const PATIENT = { COTERIE_SUSPICION_DOWN_AFTER_MS: '10000', COTERIE_ASIDE_FACTOR: '0' };
+
+/** The flags that undo `PATIENT`, for tests of frozen nodes. */
+export const DEFAULT_DETECTION = [
+  `--suspicion-down-after-ms=${DEFAULT_CONFIG.suspicion.downAfterMs}`,
+  `--aside-factor=${DEFAULT_CONFIG.asideFactor}`,
+];
 
 /** Holds a promise for each launched node that does not listen yet. */
 const starting = new Set();
@@ -17,12 +30,29 @@ export const yieldToStartingNodes = async () => {
   if (starting.size > 0) await Promise.race([Promise.allSettled(starting), sleep(250)]);
 };
 
-/** `main` selects another build, and `options` go to `fork`. The caller must end the process. */
+/**
+ * `main` selects another build, and `options` go to `fork`. Nodes get the variables of `settings`,
+ * which their flags override. Those that allow faults must notice them as a user's nodes would, so
+ * they get none. The caller must end the process.
+ */
 export const launch = (
   args,
-  { main = MAIN, stdin = 'ignore', stdout = 'ignore', stderr = 'pipe', ...options } = {},
+  {
+    main = MAIN,
+    settings = args.includes('--allow-faults') ? {} : PATIENT,
+    env = process.env,
+    stdin = 'ignore',
+    stdout = 'ignore',
+    stderr = 'pipe',
+    ...options
+  } = {},
 ) => {
-  const child = fork(main, args, { stdio: [stdin, stdout, stderr, 'ipc'], ...options });
+  const runsNodes = ['start', 'cluster'].includes(args[0]);
+  const child = fork(main, args, {
+    stdio: [stdin, stdout, stderr, 'ipc'],
+    env: runsNodes ? { ...settings, ...env } : env,
+    ...options,
+  });
   let log = '';
   child.stderr?.on('data', (text) => (log += text));
   const exited = once(child, 'close');

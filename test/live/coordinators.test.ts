@@ -9,7 +9,7 @@ import { getMachine } from '../../actors/get.ts';
 import { putMachine } from '../../actors/put.ts';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
-import { launch } from '../launch.ts';
+import { UNBUNDLED, launch } from '../launch.ts';
 import { suite } from '../suite.ts';
 
 const setting = suite('the setting coordinators');
@@ -58,6 +58,7 @@ setting('is a flag, an environment variable and an entry of the file', async () 
     const common = ['start', '--data', join(dir, name), '--listen', '127.0.0.1:0'];
     const { child, listening } = launch([...common, ...args], {
       env: { ...process.env, ...env },
+      main: UNBUNDLED,
       execArgv: ['--import', spy],
       stdout: 'pipe',
       timeout: 60_000,

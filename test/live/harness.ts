@@ -20,6 +20,7 @@ export class LiveCluster {
   readonly #running = new Map<string, ReturnType<typeof launch>>();
 
   readonly #flags: readonly string[];
+  #token: string | undefined;
 
   private constructor(ids: readonly string[], urls: readonly string[], flags: readonly string[]) {
     this.ids = [...ids];
@@ -28,7 +29,11 @@ export class LiveCluster {
     this.#flags = flags;
   }
 
-  static async start(count: number, flags: readonly string[] = []): Promise<LiveCluster> {
+  static async start(
+    count: number,
+    flags: readonly string[] = [],
+    token?: string,
+  ): Promise<LiveCluster> {
     const ids = Array.from({ length: count }, (_, i) => `n${i + 1}`);
     const ports = await freePorts(count);
     const cluster = new LiveCluster(
@@ -36,6 +41,7 @@ export class LiveCluster {
       ports.map((port) => `ws://127.0.0.1:${port}`),
       flags,
     );
+    cluster.#token = token;
     try {
       await Promise.all(ids.map((id) => cluster.startNode(id)));
       await cluster.until(
@@ -106,7 +112,7 @@ export class LiveCluster {
   async until(met: (status: Status) => boolean): Promise<void> {
     for (const id of this.#running.keys()) {
       // Nodes that have just started on a busy machine may need long for their first answer.
-      const client = connect(this.urlOf(id), { timeoutMs: PATIENCE_MS });
+      const client = connect(this.urlOf(id), { timeoutMs: PATIENCE_MS, token: this.#token });
       try {
         await untilStatus(client, met);
       } finally {

@@ -43,7 +43,9 @@ const processes = () => {
   const all = [];
   const start = (id, data, port, ...flags) => {
     const place = ['--data', join(dir, data), '--listen', `127.0.0.1:${port}`];
-    all.push(launch(['start', '--id', id, '--bootstrap', 'n1,n2', ...place, ...flags]));
+    all.push(
+      launch(['start', '--id', id, '--bootstrap', 'n1,n2', ...place, ...flags], { settings: {} }),
+    );
     return all.at(-1);
   };
   const end = async () => {

@@ -19,6 +19,7 @@ import { DataDirectoryError } from '../../src/adapters/data-lock.ts';
 import { hexOf } from '../../src/core/base/ids.ts';
 import { verifyDataDirectory } from '../../src/server/offline.ts';
 import { openStorage, readStored } from '../../src/server/storage.ts';
+import { askEveryNode, statusOf } from '../../src/cli/admin/operator.ts';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
@@ -393,9 +394,13 @@ operator(
       const story = await cli(['story', 'n2.1'], url);
       assert.deepEqual([story.code, /no answer from n2/.test(story.stderr)], [3, true]);
       await cluster.until(({ nodes }) => nodes.some(({ health }) => health === 'down'));
-      const askedMs = performance.now();
       const status = await cli(['status', '--every-node'], url);
       assert.match(status.stdout, /^note: n2 could not be asked: UNREACHABLE/m);
+      // In this process, since a busy machine may take seconds to start a command.
+      await using asker = connect(url);
+      await asker.status();
+      const askedMs = performance.now();
+      await askEveryNode(asker, { url }, statusOf);
       assert.ok(performance.now() - askedMs < 5000, 'a request that waits in vain takes as long');
     } finally {
       await cluster.end();

@@ -9,6 +9,7 @@ import { encodeEntries } from '../../src/core/backup/backup.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { startNode } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
+import { DEFAULT_DETECTION } from '../launch.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 
@@ -73,22 +74,26 @@ restores('with two of three nodes down it fails, names them, and can be run agai
 );
 
 restores('a frozen owner is passed over, and status --wait ends only once it has caught up', () =>
-  withCluster(3, async (cluster) => {
-    const url = cluster.urlOf('n1');
-    cluster.signal('n3', 'SIGSTOP');
-    const { code, stdout, stderr } = await cli(['restore', folder, '--json'], url);
-    cluster.signal('n3', 'SIGCONT');
-    assert.equal(code, 0, stderr);
-    const { records, missed } = JSON.parse(stdout);
-    assert.equal(records, 300);
-    assert.deepEqual(
-      missed.map((each) => [each.node, each.records]),
-      [['n3', 300]],
-    );
-    assert.equal((await cli(['status', '--wait', '1m'], url)).code, 0);
-    await cluster.kill('n1', 'n2');
-    assert.deepEqual(await absentAt(cluster.urlOf('n3'), { r: 1 }), []);
-  }),
+  withCluster(
+    3,
+    async (cluster) => {
+      const url = cluster.urlOf('n1');
+      cluster.signal('n3', 'SIGSTOP');
+      const { code, stdout, stderr } = await cli(['restore', folder, '--json'], url);
+      cluster.signal('n3', 'SIGCONT');
+      assert.equal(code, 0, stderr);
+      const { records, missed } = JSON.parse(stdout);
+      assert.equal(records, 300);
+      assert.deepEqual(
+        missed.map((each) => [each.node, each.records]),
+        [['n3', 300]],
+      );
+      assert.equal((await cli(['status', '--wait', '1m'], url)).code, 0);
+      await cluster.kill('n1', 'n2');
+      assert.deepEqual(await absentAt(cluster.urlOf('n3'), { r: 1 }), []);
+    },
+    DEFAULT_DETECTION,
+  ),
 );
 
 restores('one full disk of three is named, and two fail the restore', () =>

@@ -4,7 +4,7 @@ import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import type { Status } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
-import { yieldToStartingNodes } from '../launch.ts';
+import { DEFAULT_DETECTION, yieldToStartingNodes } from '../launch.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli, untilStatus } from './harness.ts';
 import { greet, helloAs } from './stranger.ts';
@@ -154,7 +154,7 @@ rolling('a node that is to drain hands its hints over before it goes', async () 
 });
 
 rolling('a second signal does not wait for what is in flight', async () => {
-  const cluster = await LiveCluster.start(3);
+  const cluster = await LiveCluster.start(3, DEFAULT_DETECTION);
   const client = connect(cluster.urls[0]!, { addresses: 'given' });
   try {
     // In flight for as long as the deadline says: one of its three replicas stands still.

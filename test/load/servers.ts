@@ -25,7 +25,7 @@ export const startServers = async (count, flags = [], options = {}) => {
         --listen 127.0.0.1:0 --redis 127.0.0.1:0 --admin off`.split(/\s+/);
       const seeds = servers.map(({ url }) => `--seed=${url}`);
       const own = [`--data=${join(dir, id)}`, ...seeds, ...flags];
-      processes.push(launch([...args, ...own], { execArgv: [], ...options }));
+      processes.push(launch([...args, ...own], { execArgv: [], settings: {}, ...options }));
       servers.push(await processes.at(-1).listening());
     }
     for (const { url } of servers) {

@@ -14,6 +14,7 @@ import { respClient } from './resp-client.ts';
 const PATIENT = {
   requestTimeoutMs: 60_000,
   helloTimeoutMs: 60_000,
+  asideFactor: 0,
   suspicion: {
     unansweredMs: 30_000,
     slowAtLeastMs: 30_000,
