@@ -22,9 +22,12 @@ export const buildCommit = (commit: string, cwd: string): void => {
   const hasOurPackages = Object.entries(lockedIn(cwd)).every(
     ([path, { dev, version }]) => path === '' || dev || version === ours[path]?.version,
   );
+  // From 0.4.0 on, programs load bundles, whose build needs esbuild and the declarations.
+  const isBundled = readFileSync(join(cwd, 'package.json'), 'utf8').includes('dist/src/bundle/');
+  const flags = ['--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline'];
   if (hasOurPackages) symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'));
-  else execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd });
-  execFileSync(join(cwd, 'node_modules/.bin/tsc'), ['--noCheck', '--declaration', 'false'], {
-    cwd,
-  });
+  else execFileSync('npm', ['ci', ...flags, isBundled ? '--include=dev' : '--omit=dev'], { cwd });
+  const tsc = join(ROOT, 'node_modules/.bin/tsc');
+  execFileSync(tsc, ['--noCheck', '--types', '', '--declaration', String(isBundled)], { cwd });
+  if (isBundled) execFileSync(process.execPath, ['dist/src/build/bundles.js'], { cwd });
 };

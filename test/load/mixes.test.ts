@@ -13,6 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { eventually } from '../eventually.ts';
 import { startRedis } from '../interop/redis-server.ts';
 import { encoded, respClient } from '../redis/resp-client.ts';
+import { IS_GATE } from '../runner/tiers.ts';
 import { suite } from '../suite.ts';
 import { ioredis, native, nodeRedisOf } from './drivers.ts';
 import { NIGHTLY_JOBS, mixOf } from './mixes.ts';
@@ -21,7 +22,7 @@ import { startServers } from './servers.ts';
 
 const load = suite('ordinary load');
 
-const SEEDS = Number(process.env.TEST_SEEDS ?? 5);
+const SEEDS = Number(process.env.TEST_SEEDS ?? (IS_GATE ? 1 : 5));
 const FROM = Number(process.env.TEST_FROM ?? 28);
 /** A request of the native client has a deadline, which a long queue uses up. */
 const OF_DEADLINE = ['TIMEOUT', 'OVERLOADED', 'QUORUM_NOT_MET'];

@@ -3,12 +3,20 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { launch } from '../launch.ts';
+import { PATIENT, launch } from '../launch.ts';
 
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** The commits that count as released. Each has a folder beside this file's source. */
-export const RELEASES = ['f69e112', '515f42c3', '4064d1e8', '055cc55b', 'd244c345', 'd36b020d'];
+export const RELEASES = [
+  'f69e112',
+  '515f42c3',
+  '4064d1e8',
+  '055cc55b',
+  'd244c345',
+  'd36b020d',
+  'bc2ebc67',
+];
 
 export const releasesFrom = (first) => RELEASES.slice(RELEASES.indexOf(first));
 
@@ -20,6 +28,10 @@ export const keptOf = (release) => join(ROOT, 'test/release', release);
 export const buildAt = (root) => {
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const main = join(root, manifest.bin.coterie);
+  // Before 0.4.0 no node steps aside, and a node refuses a setting that it does not know.
+  const settings = /^0\.[1-3]\./.test(manifest.version)
+    ? { ...PATIENT, COTERIE_ASIDE_FACTOR: undefined }
+    : PATIENT;
   return {
     root,
     manifest,
@@ -37,7 +49,10 @@ export const buildAt = (root) => {
       }),
     /** Runs `coterie start`, and resolves when the node listens. */
     start: async (args) => {
-      const { listening, log, end } = launch(['start', '--admin', 'off', ...args], { main });
+      const { listening, log, end } = launch(['start', '--admin', 'off', ...args], {
+        main,
+        settings,
+      });
       const { url, redis } = await listening();
       return { url, redis, log, end };
     },

@@ -174,7 +174,7 @@ const SLOWEST_FIRST: readonly string[] = [
   '',
 ];
 
-/** These files need the inspector's page, the browser bundle or the package's types. */
+/** These files need the inspector's page, a bundle or the package's types. */
 const FULL_BUILD: readonly string[] = [
   'browser/',
   'interop/',
@@ -188,6 +188,7 @@ const FULL_BUILD: readonly string[] = [
   'live/temporary',
   'packaging',
   'release/release',
+  'upgrade/',
 ];
 
 export const needsFullBuild = (name: string): boolean =>

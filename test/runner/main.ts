@@ -1,10 +1,10 @@
 /**
- * Runs test files side by side, one process each. It prints each file as it ends, then the failures
- * in full, then the totals, which `.ci/run` reads.
+ * Runs test files side by side, one process each. It prints each file as it ends, then where the
+ * time went, the failures in full, and the totals, which `.ci/run` reads.
  */
 import { spawnSync } from 'node:child_process';
-import { readdirSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { availableParallelism, tmpdir } from 'node:os';
 import { join, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Command, InvalidArgumentError, Option } from 'commander';
@@ -12,6 +12,8 @@ import { GROUPS, groupOf, inStartingOrder, needsFullBuild } from './groups.ts';
 import { settingsFor } from './node-settings.ts';
 import { runFile } from './run-file.ts';
 import type { FileResult } from './run-file.ts';
+import { FULL_ONLY, IS_GATE } from './tiers.ts';
+import { timesOf } from './times.ts';
 
 const SUFFIX = '.test.js';
 const QUIET_MS_MAX = 20_000;
@@ -33,6 +35,7 @@ const command: Command = new Command('npm test --')
   .option('--timeout <seconds>', 'time limit of a file (default: by group)', positiveInteger)
   .option('--dir <path>', 'where the compiled tests are (default: dist/test)')
   .option('--verbose', 'show the output of files that pass, too')
+  .option('--list', 'print the names of the files, and run none')
   .parse();
 const options = command.opts();
 const dir = resolve(options.dir ?? fileURLToPath(new URL('..', import.meta.url)));
@@ -41,6 +44,7 @@ const filters = command.args.map((filter) => filter.replace(/^(dist\/)?test\/|\.
 const matching = readdirSync(dir, { recursive: true, encoding: 'utf8' })
   .filter((path) => path.endsWith(SUFFIX))
   .map((path) => path.slice(0, -SUFFIX.length).replaceAll(sep, '/'))
+  .filter((name) => !(IS_GATE && FULL_ONLY.includes(name)))
   .filter((name) => filters.length === 0 || filters.some((part) => `${name}.test`.includes(part)));
 const names = inStartingOrder(
   matching.filter((name) => options.group === 'all' || groupOf(name) === options.group),
@@ -50,6 +54,10 @@ const otherGroups = [...new Set(leftOut.map((name) => `--group ${groupOf(name)}`
 if (names.length === 0) {
   const hint = leftOut.length === 0 ? '' : `; try ${otherGroups}`;
   command.error(`no test file matches in the group ${options.group}${hint}`);
+}
+if (options.list) {
+  console.log(names.join('\n'));
+  process.exit();
 }
 if (filters.length > 0 && leftOut.length > 0) console.log(`More files match with ${otherGroups}`);
 
@@ -63,8 +71,14 @@ if (options.dir === undefined && (filters.length === 0 || names.some(needsFullBu
 // The exit handler of run-file.ts then ends the tests that still run.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
 
+// Here the files keep what they share, such as the builds of releases.
+const runDir = mkdtempSync(join(tmpdir(), 'coterie-run-'));
+process.env['TEST_RUN_DIR'] = runDir;
+process.on('exit', () => rmSync(runDir, { recursive: true, force: true }));
+
 const secondsSince = (startMs: number): string => ((performance.now() - startMs) / 1000).toFixed(1);
 const results = new Map<string, FileResult>();
+const seconds = new Map<string, number>();
 const running = new Set<string>();
 const reminder = setInterval(
   () => console.log(`still running: ${[...running].join(', ')}`),
@@ -79,6 +93,7 @@ const runAndPrint = async (name: string): Promise<void> => {
   const result = await runFile(join(dir, name + SUFFIX), secondsMax, settingsFor(group));
   running.delete(name);
   results.set(name, result);
+  seconds.set(name, Number(secondsSince(startMs)));
   reminder.refresh();
   const { passed, skipped, problem, output } = result;
   const columns = [
@@ -101,6 +116,7 @@ const work = async (): Promise<void> => {
 await Promise.all(Array.from({ length: Math.min(options.jobs, names.length) }, work));
 clearInterval(reminder);
 
+if (names.length > 1) console.log(`\n${timesOf(seconds)}`);
 for (const [name, { problem, output }] of results) {
   if (problem !== undefined) console.log(`\n-- ${name}: ${problem}\n${output.trimEnd()}`);
 }

@@ -36,6 +36,7 @@ runner('runs the files that the group and the filters select, and adds them up',
   const files = { 'a/one': PASSES, 'b/one': PASSES, 'b/two': '', 'browser/one': '' };
   const { status, stdout } = run(files, 'one');
   assert.match(stdout, /ok +2 passed +[\d.]+ s {2}a\/one\n/);
+  assert.match(stdout, /slowest folders[^]*\d s {2}b\/\n[^]*slowest files[^]*\d s {2}b\/one\n/);
   assert.match(stdout, /Total: +4\s+Passed: +4\s+Failed: +0\s/);
   assert.equal(status, 0);
 });

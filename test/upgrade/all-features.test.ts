@@ -9,7 +9,7 @@ import { checkRows, writeRows } from '../release/sample-rows.ts';
 import { PREFIXES, checkKeys, writeKeys } from '../release/sample-strong.ts';
 import { checkSample, writeSample } from '../release/sample.ts';
 import { suite } from '../suite.ts';
-import { buildRelease, today, withCluster } from './clusters.ts';
+import { buildRelease, ofThisTier, today, withCluster } from './clusters.ts';
 import {
   clientMessages,
   keyWorkloads,
@@ -29,8 +29,6 @@ const TWO_SITES = {
     '--strong-site=eu',
     '--redis=127.0.0.1:0',
     '--request-timeout-ms=30000',
-    // A busy machine may stall a node for longer than the default, and it then refuses writes.
-    '--suspicion-down-after-ms=10000',
   ],
 };
 
@@ -46,8 +44,9 @@ const upgradeUnderLoad = async (release, { urls, start, settled, running }) => {
   await writeKeys(oldClient);
 
   let restarting;
-  const redisUrlOf = (count) =>
-    running.get([0, 1, 2, 3].filter((at) => at !== restarting)[count % 3]).redis;
+  const nodeOf = (count) => [0, 1, 2, 3].filter((at) => at !== restarting)[count % 3];
+  const redisUrlOf = (count) => running.get(nodeOf(count)).redis;
+  const siteOf = (count) => (nodeOf(count) === 3 ? 'us' : 'eu');
   const clients = Object.entries({ oldClient, newClient, farClient });
   const workloads = [
     ...clients.flatMap(([name, db]) => clientWorkloads(db, name)),
@@ -66,7 +65,7 @@ const upgradeUnderLoad = async (release, { urls, start, settled, running }) => {
     );
   }
   // Not on a strong key: on a busy machine, and at old nodes, that may time out, as redis.md says.
-  if (enabled.includes('transactions')) workloads.push(redisTransactions(redisUrlOf, 'multi:'));
+  if (enabled.includes('transactions')) workloads.push(redisTransactions(redisUrlOf, siteOf));
   const load = startLoad(workloads);
   const restart = async (at, build) => {
     restarting = at;
@@ -127,17 +126,19 @@ const backUpMeanwhile = async (release, { dir, urls, start, settled, running }) 
   assert.match(first, /"key":"founded:value"/);
 };
 
-for (const commit of RELEASES.slice(1)) {
-  let release;
-  upgrade(`${commit}: no request is refused, and no write is lost or applied twice`, () => {
-    release ??= buildRelease(commit);
+for (const commit of ofThisTier(RELEASES.slice(1))) {
+  upgrade(`${commit}: no request is refused, and no write is lost or applied twice`, async () => {
+    const release = await buildRelease(commit);
     return withCluster(release, (cluster) => upgradeUnderLoad(release, cluster), TWO_SITES);
   });
 
-  upgrade(`${commit}: backups have the same keys, whichever build sends or takes them`, () => {
-    release ??= buildRelease(commit);
-    return withCluster(release, (cluster) => backUpMeanwhile(release, cluster), TWO_SITES);
-  });
+  upgrade(
+    `${commit}: backups have the same keys, whichever build sends or takes them`,
+    async () => {
+      const release = await buildRelease(commit);
+      return withCluster(release, (cluster) => backUpMeanwhile(release, cluster), TWO_SITES);
+    },
+  );
 }
 
 upgrade.run();

@@ -8,7 +8,7 @@ import { buildRelease, today, withCluster } from './clusters.ts';
 
 const aside = suite('stepping aside beside a release');
 
-const release = buildRelease('d36b020d');
+const release = await buildRelease('d36b020d');
 const KEYS = [...'abcdefgh'];
 // On a busy machine no node may count as down, since two would then order a key.
 const settings = [
@@ -20,7 +20,7 @@ const settings = [
 
 const handOverAndBack = async ({ urls, start, settled, running }) => {
   await running.get(2).end();
-  using redis = respClient((await start(2, today)).redis);
+  using redis = respClient((await start(2, today, ['--aside-factor=5'])).redis);
   await settled();
   const { connect } = await release.load('./client');
   const clients = urls.map((url) => connect(url, { addresses: 'given', timeoutMs: 30_000 }));

@@ -8,7 +8,7 @@ import { buildRelease, today, withCluster } from './clusters.ts';
 const catchUp = suite('catching up beside a release');
 
 const commit = 'd244c345';
-const release = buildRelease(commit);
+const release = await buildRelease(commit);
 const KEYS = 2000;
 const settings = ['--partitions=16', '--replica-hints-max=10'];
 

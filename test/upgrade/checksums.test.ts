@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import { flipIn } from '../live/data-file.ts';
 import { RELEASES } from '../release/build.ts';
 import { suite } from '../suite.ts';
-import { buildRelease, scratch, today } from './clusters.ts';
+import { buildRelease, ofThisTier, scratch, today } from './clusters.ts';
 
 const checksums = suite('checksums across a rollback');
 
-// Each takes a build, so the first and the last without checksums, and the newest, stand for all.
-for (const commit of [RELEASES[0], 'd244c345', RELEASES.at(-1)]) {
+// The first and the last without checksums, and the two newest, stand for all.
+for (const commit of ofThisTier([RELEASES[0], 'd244c345', ...RELEASES.slice(-2)])) {
   checksums(`${commit} compacts, runs and crashes between two upgrades`, async () => {
-    const release = buildRelease(commit);
+    const release = await buildRelease(commit);
     const dir = join(scratch, `data-${commit}`);
     const succeeds = async (build, ...args) => {
       const { code, stdout, stderr } = await build.cli(args);

@@ -1,24 +1,39 @@
 /** Builds releases from the git history, and runs clusters whose nodes are of different builds. */
 import * as assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { buildCommit } from '../../bench/support/commit.ts';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { eventually } from '../eventually.ts';
-import { ROOT, buildAt, isSettled } from '../release/build.ts';
+import { RELEASES, ROOT, buildAt, isSettled } from '../release/build.ts';
+import { IS_GATE } from '../runner/tiers.ts';
 
 export const today = buildAt(ROOT);
 export const scratch = mkdtempSync(join(tmpdir(), 'coterie-upgrade-'));
 process.on('exit', () => rmSync(scratch, { recursive: true, force: true }));
 
-export const buildRelease = (commit) => {
-  const cwd = join(scratch, commit);
-  mkdirSync(cwd);
+/** The test files of one run share each build, so none may write into it. */
+export const buildRelease = async (commit) => {
+  const cwd = join(process.env.TEST_RUN_DIR ?? scratch, commit);
+  const built = join(cwd, '.built');
+  try {
+    mkdirSync(cwd);
+  } catch (error) {
+    if (error.code !== 'EEXIST') throw error;
+    await eventually(`another file has built ${commit}`, () => existsSync(built), {
+      withinMs: 600_000,
+    });
+    return buildAt(cwd);
+  }
   buildCommit(commit, cwd);
+  writeFileSync(built, '');
   return buildAt(cwd);
 };
+
+/** The gate upgrades only from the newest release. */
+export const ofThisTier = (commits) => (IS_GATE ? RELEASES.slice(-1) : commits);
 
 /** Runs `body` with a cluster of `build`, and kills whatever still runs after it. */
 export const withCluster = async (

@@ -9,7 +9,7 @@ const gone = suite('node remove --gone beside a release');
 
 // The event is the same in all releases, so the oldest stands for them.
 const [commit] = RELEASES;
-const release = buildRelease(commit);
+const release = await buildRelease(commit);
 
 gone(`${commit} obeys it, and its node that returns stops`, () =>
   withCluster(release, async ({ urls, start, settled, running }) => {

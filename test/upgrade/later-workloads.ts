@@ -114,14 +114,21 @@ export const redisMessages = (urlOf, channel) => {
   return messages(channel, publish, heard);
 };
 
-/** Each step writes one of two lists anew, so that they stay short however long the load runs. */
-export const redisTransactions = (urlOf, prefix) => ({
-  step: async (count) => {
-    using redis = respClient(urlOf(count));
-    const key = `${prefix}${count % 2}`;
-    assert.match(await redis.call(['DEL', key]), /^:/);
-    assert.equal((await pushInOneTransaction(redis, key, 0)).at(-1), `:${COMMANDS}`);
-    assert.equal(await redis.call(['LLEN', key]), `:${COMMANDS}`);
-  },
-  check: (reader) => Promise.all([0, 1].map((at) => checkTransactions(reader, prefix + at, 1))),
-});
+/**
+ * Each step writes one of two lists anew, so that they stay short however long the load runs. Each
+ * site has its own, since a DEL cannot remove elements that have not crossed yet.
+ */
+export const redisTransactions = (urlOf, siteOf) => {
+  const keys = new Set();
+  return {
+    step: async (count) => {
+      using redis = respClient(urlOf(count));
+      const key = `multi:${siteOf(count)}:${count % 2}`;
+      keys.add(key);
+      assert.match(await redis.call(['DEL', key]), /^:/);
+      assert.equal((await pushInOneTransaction(redis, key, 0)).at(-1), `:${COMMANDS}`);
+      assert.equal(await redis.call(['LLEN', key]), `:${COMMANDS}`);
+    },
+    check: (reader) => Promise.all([...keys].map((key) => checkTransactions(reader, key, 1))),
+  };
+};

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { RELEASES, keptOf } from '../release/build.ts';
 import { checkSample } from '../release/sample.ts';
 import { suite } from '../suite.ts';
-import { buildRelease, today, withCluster } from './clusters.ts';
+import { buildRelease, ofThisTier, today, withCluster } from './clusters.ts';
 
 const restores = suite('restores beside a release');
 const library = await today.load('./client');
@@ -14,9 +14,9 @@ const check = async (url, options) => {
   await checkSample(db, library, options).finally(() => db.close());
 };
 
-// The first and the last release that restore without pages, and the newest, stand for all.
-for (const commit of [RELEASES[0], 'd244c345', RELEASES.at(-1)]) {
-  const release = buildRelease(commit);
+// The first and the last release that restore without pages, and the two newest, stand for all.
+for (const commit of ofThisTier([RELEASES[0], 'd244c345', ...RELEASES.slice(-2)])) {
+  const release = await buildRelease(commit);
   const restore = (build, url, ...args) =>
     build.cli(['restore', join(keptOf(RELEASES[0]), 'backup'), '--url', url, ...args]);
 

@@ -1,11 +1,11 @@
 /** A rolling upgrade from each release that has signed tokens, under load from their holders. */
 import * as assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually } from '../eventually.ts';
 import { releasesFrom } from '../release/build.ts';
 import { suite } from '../suite.ts';
-import { buildRelease, today, withCluster } from './clusters.ts';
+import { buildRelease, ofThisTier, scratch, today, withCluster } from './clusters.ts';
 import { clientMessages, keyWorkloads } from './later-workloads.ts';
 import { STRONG, clientWorkloads, startLoad } from './workloads.ts';
 
@@ -13,7 +13,8 @@ const upgrade = suite('an upgrade with holders of signed tokens');
 
 /** The release's own command writes the tokens file. */
 const credentialsBy = async (release) => {
-  const [file, keyFile] = ['tokens.json', 'shop.key'].map((name) => join(release.root, name));
+  const dir = mkdtempSync(join(scratch, 'tokens-'));
+  const [file, keyFile] = ['tokens.json', 'shop.key'].map((name) => join(dir, name));
   const run = async (line, ...args) => {
     const { code, stdout, stderr } = await release.cli([
       ...line.split(' '),
@@ -99,11 +100,11 @@ const upgradeUnderLoad = async (release, { token, privateKey }, cluster) => {
   await load.check(operator);
 };
 
-for (const commit of releasesFrom('055cc55b')) {
+for (const commit of ofThisTier(releasesFrom('055cc55b'))) {
   upgrade(
     `${commit}: holders keep their rights, watches and contexts, and lose no write`,
     async () => {
-      const release = buildRelease(commit);
+      const release = await buildRelease(commit);
       const credentials = await credentialsBy(release);
       const { file, token } = credentials;
       const settings = [

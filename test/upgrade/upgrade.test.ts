@@ -4,7 +4,7 @@
  * says once a cluster feature is enabled.
  */
 import * as assert from 'node:assert/strict';
-import { appendFileSync, cpSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { appendFileSync, cpSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually } from '../eventually.ts';
 import { yieldToStartingNodes } from '../launch.ts';
@@ -26,6 +26,8 @@ const buildWithProbe = () => {
     /(^|\/)features\.js$/.test(path),
   );
   appendFileSync(join(root, 'dist/src/core', file), "FEATURES.push('probe');\n");
+  // Without its bundle, the command runs the changed file.
+  rmSync(join(root, 'dist/src/bundle'), { recursive: true });
   return buildAt(root);
 };
 
@@ -96,7 +98,7 @@ const checkStrongKeys = async (old, urls) => {
 };
 
 const [commit] = RELEASES;
-const release = buildRelease(commit);
+const release = await buildRelease(commit);
 
 upgrade(`${commit}: its client and its command work against today's nodes`, async () => {
   const library = await release.load('./client');

@@ -1,0 +1,40 @@
+# Runs the stages of .ci/run side by side: the gate for each push, and the full run each week.
+name: CI
+
+on:
+  push:
+  schedule:
+    - cron: '17 3 * * 1'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  stage:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      image: node:20-bookworm
+      # Tests make namespaces and mounts of their own, and expect ended processes to be reaped.
+      options: --privileged --init
+    strategy:
+      fail-fast: false
+      matrix:
+        tier: ["${{ github.event_name == 'push' && 'gate' || 'full' }}"]
+        stage: [static, quick, load, seeds, browser, interop, upgrade, long, fuzz, installs, mutants, tools, node22]
+        exclude:
+          - { tier: gate, stage: mutants }
+          - { tier: gate, stage: tools }
+          - { tier: gate, stage: node22 }
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The upgrade tests build each release from the history.
+          fetch-depth: 0
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: npm install --global npm@11
+      - run: .ci/run ${{ matrix.tier == 'full' && 'full' || '' }} ${{ matrix.stage }}
