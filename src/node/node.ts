@@ -439,6 +439,9 @@ export class Node {
       // commit stores the time, by which `compact` drops expired values.
       this.#components.store.index.saveAll();
       if (!hasFailed) this.#components.store.commit(() => undefined);
+      // Commits keep their order, so a disk with this row has every dot of those actors (RULES A4).
+      const actors = this.#components.replica.actors.seal();
+      if (actors !== undefined) this.#identity = { ...this.#identity, actors };
       if (!hasFailed) this.#mark('stopped');
       links.close(() => storage.close(() => this.#onStopped?.()));
     });
@@ -470,6 +473,8 @@ export class Node {
   }
 
   #fail(reason: string, end: 'failed' | 'retired' = 'failed'): void {
+    // A commit may still fail between the end of the drain and the last commit.
+    this.#components.replica.actors.distrustDisk();
     if (this.#state === 'stopped') return;
     this.#state = 'stopped';
     this.#parts.trace.log('error', 'node.failed', { reason });

@@ -42,6 +42,7 @@ const withFewSteps =
 
 const RECORD = 'src/core/record/record';
 const REPLICA = 'src/node/requests/replica/replica';
+const RESTART = 'src/node/requests/replica/restart-capability';
 const STORE = 'src/node/storage/store/record-store';
 
 const WRITES: readonly SeedMutant[] = [
@@ -50,12 +51,30 @@ const WRITES: readonly SeedMutant[] = [
     changes: [
       [
         REPLICA,
-        'this.#parts = parts;',
-        "this.#parts = { ...parts, start: Buffer.from(parts.self.padStart(8)).toString('hex').slice(-16) };",
+        'new OwnActors(parts.start)',
+        "new OwnActors(Buffer.from(parts.self.padStart(8)).toString('hex').slice(-16))",
       ],
     ],
     invariant: 'dots are unique',
     options: CRASHES,
+  },
+  {
+    name: 'actors that go on without their restart token (A4)',
+    changes: [[RESTART, 'let claims = 0;', 'let claims = 0; if (saved) actors.resume(saved);']],
+    invariant: 'dots are unique',
+    options: { faults: ['cloned-disk', 'partition', 'cut'] },
+  },
+  {
+    name: 'a restart token that is given twice (A4)',
+    changes: [[RESTART, 'entry.claimant ??= claimant;', 'entry.claimant = claimant;']],
+    invariant: 'dots are unique',
+    options: { faults: ['cloned-disk', 'partition', 'cut'] },
+  },
+  {
+    name: 'a restart token that brings the prefix without its counter (A4)',
+    changes: [['src/node/requests/replica/own-actors', 'Math.max(this.#count, count)', '0']],
+    invariant: 'dots are unique',
+    options: { faults: ['restart'] },
   },
   {
     name: 'an ack before the write is durable',
@@ -810,7 +829,7 @@ const TYPED_KEYS: readonly SeedMutant[] = [
   {
     name: 'a writer that goes on without its last write (T4)',
     changes: [['src/core/datatypes/typed-writes', 'mark === lastMark', 'true']],
-    invariant: 'typed keys keep every change',
+    invariant: 'writers never repeat',
     options: CRASHES,
     needs: withTypedKeys,
   },

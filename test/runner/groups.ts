@@ -117,6 +117,7 @@ const LONG: readonly string[] = [
   'sim/pubsub-stories',
   'sim/reap-stories',
   'sim/repair-stories',
+  'sim/restart-stories',
   'sim/restore-seeds',
   'sim/restore-stories',
   'sim/scrub-stories',

@@ -15,4 +15,5 @@ export const FULL_ONLY: readonly string[] = [
   'upgrade/catch-up',
   'upgrade/gone',
   'upgrade/upgrade',
+  'upgrade/writers',
 ];

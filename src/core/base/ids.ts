@@ -64,7 +64,7 @@ export const isPutId = (hex: unknown): hex is PutId => typeof hex === 'string' &
 export const isStartId = (hex: unknown): hex is StartId =>
   typeof hex === 'string' && hex16.test(hex);
 
-/** The actor born `birth`-th in the process start `start`; `birth` is an integer in [0, 2^48). */
+/** The actor born `birth`-th under the prefix `start` (RULES A4); `birth` is an integer in [0, 2^48). */
 export const actorId = (start: StartId, birth: number): ActorId => {
   const codes = codesOf(ACTOR_DIGITS);
   let rest = birth;
@@ -77,7 +77,7 @@ export const actorId = (start: StartId, birth: number): ActorId => {
 };
 const ACTOR_DIGITS = 28;
 
-/** The process start an actor was born in. */
+/** The start that drew the actor's prefix. */
 export const startOf = (actor: ActorId): StartId => actor.slice(0, 16) as StartId;
 
 export const partitionId = (index: number): PartitionId => index as PartitionId;

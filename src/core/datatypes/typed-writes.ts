@@ -23,7 +23,7 @@ type Minting = {
   readonly putId: PutId;
   /** The dot that the write will get. */
   readonly next: OwnDot;
-  /** The dot of the last write of this key by this start of the node. */
+  /** The dot of the last write of this key under the node's own actors (A4). */
   readonly last: OwnDot | undefined;
 };
 
@@ -37,7 +37,7 @@ export const stateWrite = (state: State, { nowMs, putId, next, last }: Minting):
   return { nowMs, id: putId, writer, mark: markOf(next) };
 };
 
-const markOf = ({ actor, n }: OwnDot): string => {
+export const markOf = ({ actor, n }: OwnDot): string => {
   const digits = n.toString(16);
   return actor + (digits.length % 2 === 0 ? digits : `0${digits}`);
 };

@@ -73,6 +73,7 @@ export const PATHS = [
   'transaction applied',
   'large reply refused',
   'keys taken back',
+  'actors resumed',
   'strong read',
   'strong write',
   'strong unmet',
@@ -160,6 +161,7 @@ export class Paths {
       case 'said':
         if (event.text.includes(' warn hint.refused')) this.add('hint refused');
         if (event.text.includes(' info stream.started ')) this.add('stream resumed');
+        if (event.text.includes(' node.writers.resumed ')) this.add('actors resumed');
         if (event.text.includes(' delete.forgotten ')) this.#hearForgotten(event.text);
         return;
       default:

@@ -7,6 +7,7 @@ export const INVARIANTS = {
   'no false sibling': 'no value stands beside one that has seen it; one put makes one sibling',
   'no resurrection': 'what a context covered never comes back',
   'dots are unique': 'no dot ever names two puts',
+  'writers never repeat': 'no writer of a typed key gives one number to two writes',
   'vectors are bounded':
     'a record keeps at most K vector entries besides its siblings, and M seen puts',
   convergence: 'once the faults end, all owners of a key become equal, and so do their trees',

@@ -330,7 +330,7 @@ const RETRIES_MS = { retryHorizonMs: 3000, writtenAtAheadMs: 3000 };
  * Faults that undo the agreement to forget: a clock set back takes old retries for young ones, and
  * an old backup brings back what was forgotten.
  */
-const UNFORGETTING: ReadonlySet<FaultName> = new Set(['clock-jump', 'old-backup']);
+const UNFORGETTING: ReadonlySet<FaultName> = new Set(['clock-jump', 'old-backup', 'cloned-disk']);
 
 const configOf = (
   seed: number,

@@ -6,7 +6,7 @@
 import type { Minted } from '../../../../actors/put.ts';
 import { CoterieError } from '../../../core/base/errors.ts';
 import type { ErrorCode } from '../../../core/base/errors.ts';
-import { actorId, showKey, startOf } from '../../../core/base/ids.ts';
+import { showKey } from '../../../core/base/ids.ts';
 import type { Key, NodeId, PartitionId, PutId, StartId } from '../../../core/base/ids.ts';
 import { isBytes } from '../../../core/base/realms.ts';
 import { asAnswer, decodeForm, encodeForm, formToKeep } from '../../../core/record/record-bytes.ts';
@@ -69,6 +69,7 @@ import type { RingView } from '../../runtime/ring/ring-view.ts';
 import type { PeerClocks } from '../../cluster/peers/peer-clocks.ts';
 import { hasOnlyGained } from './mints.ts';
 import type { MintReply, MintedBatch, OpenState } from './mints.ts';
+import { OwnActors } from './own-actors.ts';
 import type { ReapRounds } from './reap-rounds.ts';
 import { storeWithHints } from './store-with-hints.ts';
 
@@ -112,14 +113,15 @@ export type ReadAnswer = {
 
 export class Replica {
   readonly contexts: Contexts;
+  readonly actors: OwnActors;
   /** The keys whose only copy was found damaged (A26). Whoever changes a record takes its key out. */
   readonly damaged: Map<Key, PartitionId> = new Map();
   readonly #parts: ReplicaParts;
   readonly #limitedLog: ReturnType<typeof rateLimited>;
-  #births = 0;
 
   constructor(parts: ReplicaParts) {
     this.contexts = new Contexts(parts);
+    this.actors = new OwnActors(parts.start);
     this.#parts = parts;
     this.#limitedLog = rateLimited(1, parts.clock);
   }
@@ -246,6 +248,7 @@ export class Replica {
     { record, me }: StoredRecord,
     { isNew, isMadeOfHeld, context }: Keeping,
   ): MintReply {
+    if (this.actors.isSealed) return refuse('GOING_AWAY', 'this node has stopped');
     const { digest, self, ring, store } = this.#parts;
     const form = encodeForm(record, 'with-values');
     const over = isMadeOfHeld ? store.hashOf(slot) : undefined;
@@ -491,6 +494,7 @@ export class Replica {
     const { store, completeness, isOnlyCopy } = this.#parts;
     if (slot.held !== 'nothing' && isOnlyCopy?.(slot.key) === true) {
       this.damaged.set(slot.key, slot.place.partition);
+      this.actors.distrustDisk();
       return slot;
     }
     store.distrustRows();
@@ -501,20 +505,20 @@ export class Replica {
     return { ...slot, held: 'nothing' };
   }
 
-  /** A4: an actor goes on only if it was born in this start and the vector still ends with its dot. */
+  /** A4: an actor goes on only if it is this start's and the vector still ends with its dot. */
   #livingMe(me: StoredRecord['me'], record: RecordOfKey): StoredRecord['me'] {
     const own = this.#ownMe(me);
     return own !== undefined && entryOf(record.vector, own.actor)?.n === own.n ? own : undefined;
   }
 
   #ownMe(me: StoredRecord['me']): StoredRecord['me'] {
-    return me !== undefined && startOf(me.actor) === this.#parts.start ? me : undefined;
+    return me !== undefined && this.actors.has(me.actor) ? me : undefined;
   }
 
   #nextDot(me: StoredRecord['me'], record: RecordOfKey): NonNullable<StoredRecord['me']> {
     const living = this.#livingMe(me, record);
     if (living !== undefined) return { actor: living.actor, n: living.n + 1 };
-    return { actor: actorId(this.#parts.start, this.#births++), n: 1 };
+    return { actor: this.actors.create(), n: 1 };
   }
 }
 

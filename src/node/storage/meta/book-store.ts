@@ -1,4 +1,5 @@
 /** Stores a node's identity and its membership book. */
+import type { NodeId, StartId } from '../../../core/base/ids.ts';
 import { FEATURES, enabledIn, unsupported } from '../../../core/ring/features.ts';
 import { creationEvent } from '../../../core/ring/members.ts';
 import type { Announcement, Founder, History, StrongPrefix } from '../../../core/ring/members.ts';
@@ -20,6 +21,17 @@ export type Identity = {
   readonly life?: 'running' | 'stopped';
   /** Absent if an older build ran last (checksums.ts). */
   readonly hasChecksums?: true;
+  /** Only a clean stop stores this, and the next start of any build drops it. */
+  readonly actors?: SavedActors;
+};
+
+/** The actors with `prefix` and a number below `count`, for the start that gets `token` (RULES A4). */
+export type SavedActors = {
+  readonly prefix: StartId;
+  readonly count: number;
+  readonly token: StartId;
+  /** The peer that has the token. */
+  readonly keeper: NodeId;
 };
 
 /**
