@@ -8,7 +8,6 @@ import { inspect } from 'node:util';
 import fc from 'fast-check';
 import { suite as suiteOfUvu } from 'uvu';
 import type { Callback, Test } from 'uvu';
-import { CoterieError } from '../src/core/base/errors.ts';
 
 type Context = Record<string, unknown>;
 
@@ -31,7 +30,8 @@ process.on('exit', () => {
 process.once('SIGTERM', () => process.exit());
 
 const printable = (error: unknown): unknown => {
-  if (!(error instanceof CoterieError)) return error;
+  // By its name, since the bundle and each release have a class of their own.
+  if (error?.name !== 'CoterieError') return error;
   const { code, message, details, stack } = error;
   return Object.assign(new Error(`${code}: ${message} ${inspect(details)}`), { stack });
 };

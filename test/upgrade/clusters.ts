@@ -3,7 +3,6 @@ import * as assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { inspect } from 'node:util';
 import { buildCommit } from '../../bench/support/commit.ts';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { eventually } from '../eventually.ts';
@@ -77,9 +76,6 @@ export const withCluster = async (
     await Promise.all(founders.map((at) => start(at, build)));
     await settled();
     await body({ dir, urls: urls.slice(0, founders.length), start, roll, settled, running });
-  } catch (error) {
-    // uvu prints nothing for an error with `details`, and suite.ts knows only today's CoterieError.
-    throw new Error(inspect(error), { cause: error });
   } finally {
     await Promise.all([...running.values()].map((node) => node.end('SIGKILL')));
   }

@@ -107,10 +107,10 @@ for (const commit of RELEASES) {
   if (isFrom('055cc55b')) {
     clients(`${commit}: a token that it signs has its rights, and no others`, async () => {
       const privateKey = readFileSync(keyFile, 'utf8');
-      const claims = { issuer: 'shop', subject: commit, roles: [`write:user:${commit}`] };
+      const claims = { issuer: 'shop', subject: commit, roles: [`write:user:${commit}:`] };
       const sign = () => library.signToken({ privateKey, ...claims, ttlMs: 600_000 });
       await using holder = connectWith(library, { token: sign });
-      await runWorkloads(keyWorkloads(holder, `user:${commit}`, 0), holder);
+      await runWorkloads(keyWorkloads(holder, `user:${commit}:key`, 0), holder);
       await assert.rejects(holder.put('user:other', 'v'), { code: 'FORBIDDEN' });
     });
   }
