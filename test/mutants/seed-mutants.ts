@@ -62,13 +62,7 @@ const WRITES: readonly SeedMutant[] = [
     name: 'actors that go on without their restart token (A4)',
     changes: [[RESTART, 'let claims = 0;', 'let claims = 0; if (saved) actors.resume(saved);']],
     invariant: 'dots are unique',
-    options: { faults: ['cloned-disk', 'partition', 'cut'] },
-  },
-  {
-    name: 'a restart token that is given twice (A4)',
-    changes: [[RESTART, 'entry.claimant ??= claimant;', 'entry.claimant = claimant;']],
-    invariant: 'dots are unique',
-    options: { faults: ['cloned-disk', 'partition', 'cut'] },
+    options: { faults: ['cloned-disk'] },
   },
   {
     name: 'a restart token that brings the prefix without its counter (A4)',

@@ -486,6 +486,12 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/signed-stories', 'what the new token does not grant'],
   },
+  // In seeds the keeper has heard of the first start's commits, and tells the second that it is behind.
+  {
+    name: 'a restart token that is given twice (A4)',
+    changes: [['src/node/requests/replica/restart-capability', 'claimant ??=', 'claimant =']],
+    story: ['test/sim/restart-stories', 'two clones'],
+  },
   // Seeds promise no order among requests that are under way together.
   {
     name: 'a get that overtakes an operation in its stages (A24)',

@@ -36,7 +36,11 @@ export const CLONED_DISK: Fault = {
       const { lives } = host;
       const swap = (): void => {
         const used = host.disk.snapshot();
-        if (!isOver) rollBack(world, host, spare, 'in-place');
+        if (!isOver) {
+          rollBack(world, host, spare, 'in-place');
+          // The first peer that it meets would tell the node that its disk is behind.
+          if (size > 0.3) world.during(0.7 * runMs, world.cutOff([host]));
+        }
         run(used, swaps - 1);
       };
       world.clock.schedule(() => {
