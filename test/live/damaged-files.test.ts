@@ -104,6 +104,18 @@ files('a gap in the write log refuses the start', async () => {
   await assertRefused(dataDir, 'row 2 of the write log is missing');
 });
 
+files('a page that hides the last row of the write log refuses the start', async () => {
+  const dataDir = await used('tail');
+  const rows = await rowsOf(dataDir, 'log');
+  editFile(dataDir, (bytes) => {
+    const pageBytes = bytes.readUInt32LE(PAGE.pageBytes);
+    const at = bytes.indexOf(rows.at(-1).value);
+    // A page's header counts two bytes for each row.
+    bytes[at - (at % pageBytes) + 20] -= 2;
+  });
+  await assertRefused(dataDir, `the write log shows ${rows.length - 1} of ${rows.length} rows`);
+});
+
 files('verify reads the rows of strong keys', async () => {
   const dataDir = await used('strong');
   const rows = await rowsOf(dataDir, 'strong');

@@ -183,4 +183,23 @@ stories('writes before the token do not wait for it, and share no actor with lat
   );
 });
 
+// A writer is named by the put id (T4), so both nodes would go on with the same one.
+stories('a delete of a large collection that is retried elsewhere begins no writer', () => {
+  for (const command of ['zincrby 1 NAME', 'hincrby NAME 1']) {
+    const { world, run, ask, putOf, first } = typed();
+    const lines = Array.from({ length: 900 }, (_, at) =>
+      command.replace('NAME', 'x'.repeat(50) + at),
+    );
+    run(first, lines.join('; '), { w: 3 });
+    for (const host of world.hosts) world.cutOff([host]);
+    world.clock.advance(12_000);
+    const deleting = putOf(0, '', { value: 'tombstone', w: 1 });
+    for (const attempt of [1, 2]) {
+      const at = (first + attempt) % 3;
+      assert.equal(codeOf(ask(at, { ...deleting, attempt })), 'applied');
+      assert.equal(writersAt(world.hosts[at]), 1);
+    }
+  }
+});
+
 stories.run();

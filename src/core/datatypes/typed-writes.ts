@@ -93,6 +93,7 @@ export const putOverTyped = (
     // As in A8, a retry may be overwritten elsewhere already, and must replace nothing.
     if (mint.mode === 'causal' || mint.isRetry === true || !isLater) return undefined;
   }
+  // Without limits no segment is made, whose dot would begin a writer that a retry begins too.
   const write = { limits: NO_LIMITS, ...stateWrite(state, { putId, ...minting }) };
   const draft = new Draft(state, write);
   if (value !== 'tombstone') draft.setString(value, mint.expiresAt ?? Infinity);

@@ -475,6 +475,10 @@ class WriteLog {
       this.#learnAll(decodeLogRow(this.#digest, value), [value]);
       this.#begun = sequence;
     }
+    // A damaged page can hide rows at either end. Records would then go back, with their dots (A4).
+    const found = this.#begun - this.#first + 1;
+    const stored = this.#base.pages?.().find(({ table }) => table === LOG_TABLE)?.entries ?? found;
+    if (found !== stored) throw new RangeError(`the write log shows ${found} of ${stored} rows`);
     this.#durable = this.#begun;
     this.#placed = this.#first - 1;
   }
