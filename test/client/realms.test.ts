@@ -1,6 +1,6 @@
 /** What bundlers, test runners and proxies do to a client. `.ci/try-tools` runs the real ones. */
 import * as assert from 'node:assert/strict';
-import { runInNewContext } from 'node:vm';
+import { runInNewContext, runInThisContext } from 'node:vm';
 import { CoterieError, cbor, sortKey } from '../../src/client/index.ts';
 import { SocketTransport } from '../../src/client/transport/socket-transport.ts';
 import { MissingSegment } from '../../src/core/datatypes/segments/segment.ts';
@@ -17,6 +17,19 @@ realms('takes bytes, dates and promises of another realm', async () => {
   assert.deepEqual(sortKey(runInNewContext('new Date(5)')), sortKey(new Date(5)));
   const make = () => [{ at: new Date(5) }, new Map([[1, new Set([Uint8Array.of(7)])]])];
   assert.deepEqual(cbor().encode(runInNewContext(`(${make})()`)), cbor().encode(make()));
+});
+
+realms("keeps the fields of a program's class that has the name of a built-in one", () => {
+  const fields = { reps: 5, kilos: 80 };
+  for (const name of ['Set', 'Map', 'Array', 'ArrayBuffer', 'Object', 'Date', 'Uint8Array']) {
+    const tag = `get [Symbol.toStringTag]() { return '${name}'; }`;
+    for (const run of [runInThisContext, runInNewContext]) {
+      for (const more of ['', tag]) {
+        const own = run(`new (class ${name} { reps = 5; kilos = 80; ${more} })()`);
+        assert.deepEqual(cbor().decode(cbor().encode([own])), [fields], name);
+      }
+    }
+  }
 });
 
 realms('knows the errors of another copy of itself, and no others', async () => {

@@ -3,13 +3,27 @@
  * Node.js itself has made.
  */
 
+const NATIVE_SOURCE = /^function \w+\(\) \{\s*\[native code\]/;
+
 /** The name of a value's built-in class, such as `Date`. */
 const classOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
 
 export const isBytes = (value: unknown): value is Uint8Array =>
   value instanceof Uint8Array || (ArrayBuffer.isView(value) && classOf(value) === 'Uint8Array');
 
-export const isDate = (value: unknown): value is Date => classOf(value) === 'Date';
+/** Any class can call itself `Date` by a tag, which a real date does not need. */
+export const isDate = (value: unknown): value is Date =>
+  value instanceof Date ||
+  (classOf(value) === 'Date' && !(Symbol.toStringTag in (value as object)));
+
+/** The name of a value's own class, unless a program has defined that class. */
+const builtInNameOf = (value: object): string | undefined => {
+  const made: unknown = Object.getPrototypeOf(value)?.constructor;
+  if (typeof made !== 'function') return undefined;
+  const isBuiltIn =
+    made === Object || made === Array || NATIVE_SOURCE.test(Function.prototype.toString.call(made));
+  return isBuiltIn ? made.name : undefined;
+};
 
 export const isThenable = (value: unknown): value is PromiseLike<unknown> =>
   typeof (value as PromiseLike<unknown> | undefined)?.then === 'function';
@@ -21,7 +35,7 @@ export const isThenable = (value: unknown): value is PromiseLike<unknown> =>
 export const inThisRealm = (value: unknown): unknown => {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value;
   if (isBytes(value)) return new Uint8Array(value.buffer, value.byteOffset, value.length);
-  switch (Object.getPrototypeOf(value)?.constructor?.name) {
+  switch (builtInNameOf(value)) {
     case 'Array':
       return Array.from(value as unknown[], inThisRealm);
     case 'Set':
