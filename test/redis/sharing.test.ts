@@ -205,4 +205,24 @@ sharing('beside a waiter, a client that is behind starts no read, but can finish
   assert.deepEqual([Math.round(client.readBytes / 1e5), client.isRefused], [10, false]);
 });
 
+for (const [code, details] of [
+  ['OVERLOADED', { sameKey: 8 }],
+  ['NOT_READY', {}],
+]) {
+  sharing(`a key that is refused as ${code} holds up no other key`, () => {
+    let isRefused = true;
+    const intercept = (handle) => (request, reply, deadline) =>
+      isRefused && request.key === 'hot'
+        ? reply({ type: 'failed', code, details })
+        : handle(request, reply, deadline);
+    const { connect, texts, time } = portWith({ intercept });
+    connect().send('INCR hot');
+    connect().send('INCR other');
+    assert.deepEqual(texts(), ['other: incr']);
+    isRefused = false;
+    time.advance(200);
+    assert.deepEqual(texts(), ['other: incr', 'hot: incr']);
+  });
+}
+
 sharing.run();

@@ -206,4 +206,12 @@ stories('a removal that finds nothing is on as many disks as it asks for', () =>
   assert.deepEqual(run(second, 'smembers'), ['b']);
 });
 
+stories('a full queue of one key says that other keys are welcome', () => {
+  const { world, first } = typed({ config: { coordinatorsMax: 64 } });
+  const sent = Array.from({ length: 48 }, () => send(world, first, requestOf('incr')));
+  world.clock.advance(1000);
+  const { reply } = sent.find((each) => /waiting for this key/.test(each.reply.message));
+  assert.ok(reply.details.sameKey > 0);
+});
+
 stories.run();

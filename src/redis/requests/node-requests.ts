@@ -141,10 +141,10 @@ export class NodeRequests {
       if (!isWithinCall && this.#nextLine !== undefined) this.#resumeSoon();
       if (reply.type !== 'failed' || !isPassing(reply)) return done(reply);
       pending.refusal = reply;
-      const { sameKey, feature, retryAfterMs = RETRY_AFTER_MS } = reply.details;
+      const { feature, retryAfterMs = RETRY_AFTER_MS } = reply.details;
       // Nobody can have subscribed before the feature, so a message need not wait for it.
       if (request.type === 'publish' && feature !== undefined) done(reply);
-      else if (isWithinCall && sameKey !== true && feature === undefined) hasRoom = false;
+      else if (isWithinCall && concernsAll(request, reply)) hasRoom = false;
       else
         clock.setTimeout(
           () => this.#retry(pending),
@@ -197,6 +197,15 @@ export class NodeRequests {
     }, ROOM_CHECK_MS);
   }
 }
+
+/**
+ * Whether other requests would be refused too, and should wait behind this one. A node may be not
+ * ready for one key alone, such as a key that is becoming strong.
+ */
+const concernsAll = ({ type }: Pending['request'], { code, details }: FailedReply): boolean =>
+  code === 'OVERLOADED'
+    ? details['sameKey'] === undefined
+    : details['feature'] === undefined && type !== 'operate';
 
 /** Whether nothing was written, for a reason that should be gone soon. */
 const isPassing = ({ code, details }: FailedReply): boolean =>

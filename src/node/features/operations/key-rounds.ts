@@ -62,7 +62,8 @@ export class KeyRounds {
       known.push(waiting);
     } else {
       const message = `${known.length} operations are waiting for this key`;
-      failAll(this.#dependencies, [waiting], failed('OVERLOADED', message, { retryAfterMs: 100 }));
+      const details = { retryAfterMs: 100, sameKey: known.length };
+      failAll(this.#dependencies, [waiting], failed('OVERLOADED', message, details));
     }
   }
 
