@@ -32,6 +32,9 @@ paused('checks its connection before it sends, by either clock', async () => {
     for (const { skip } of clients) skip();
     assert.deepEqual(await incrementAll(), [7, 7, 7, 7]);
     assert.ok(lost >= clients.length);
+    // Only the node's WELCOME tells that so short a pause is too long.
+    freeze(3200);
+    assert.deepEqual(await incrementAll(), [8, 8, 8, 8]);
   } finally {
     await Promise.all(clients.map(({ db }) => db.close()));
     await cluster.end();

@@ -17,7 +17,7 @@ import type { CommandInput, Operated } from '../calls/commands.ts';
 import { bytesToSend, keyOf } from '../calls/inputs.ts';
 import type { ContextInput, KeyInput, KeyPart, ValueInput } from '../calls/inputs.ts';
 import { checkEntry, checkOperateOptions, checkUpdateOptions } from '../calls/option-checks.ts';
-import { BOUNDS, LIFETIME, PREFIX, checkPlace } from '../calls/option-place.ts';
+import { BOUNDS, LIFETIME, PREFIX, checkDeleteBounds, checkPlace } from '../calls/option-place.ts';
 import type {
   Applied,
   Change,
@@ -118,6 +118,7 @@ export class Client {
       executor: this.#executor,
       reader: this.#reader,
       writer: this.#writer,
+      setter: this.#setter,
       updater: this.#updater,
     };
     this.#ranges = new Ranges(this.#executor, this.#reader, this.#writer);
@@ -195,7 +196,7 @@ export class Client {
   /** Sets each entry, with a deadline of its own. If any fails, it rejects with a `SetManyError`. */
   async setMany(entries: Entries<ValueInput>, options: SetOptions = {}): Promise<void> {
     checkPlace(arguments, 1, LIFETIME);
-    return setMany(this, entries, (value) => value, { ...options });
+    return setMany(this[INTERNALS], entries, (value) => value, { ...options });
   }
 
   /** Writes one value, replacing exactly what `context` has seen. */
@@ -409,7 +410,7 @@ export class Client {
     group: KeyPart,
     options: DeleteRangeOptions = {},
   ): Promise<{ readonly deleted: number }> {
-    checkPlace(arguments, 1, BOUNDS);
+    checkDeleteBounds(arguments, 1);
     return this.#ranges.delete(group, options);
   }
 

@@ -108,6 +108,10 @@ export class Executor {
     this.#heed = parts.heed;
   }
 
+  get mayRetry(): boolean {
+    return this.#retriesMax > 0;
+  }
+
   get isOpen(): boolean {
     return this.#state === 'open';
   }

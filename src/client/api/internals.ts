@@ -1,6 +1,7 @@
 /** The parts of a client on which leases and the stores of Keyv and express-session are built. */
 import type { Executor } from './executor.ts';
 import type { Reader } from './reader.ts';
+import type { Setter } from './setter.ts';
 import type { Updater } from './updater.ts';
 import type { Writer } from './writer.ts';
 
@@ -11,5 +12,6 @@ export type Internals = {
   readonly executor: Executor;
   readonly reader: Reader;
   readonly writer: Writer;
+  readonly setter: Setter;
   readonly updater: Updater;
 };

@@ -1,9 +1,12 @@
 /** Sets any number of keys, a bounded number at a time. */
 import { CoterieError } from '../../core/base/errors.ts';
 import { badArgument } from '../../wire/fields.ts';
+import { bytesToSend, keyOf } from '../calls/inputs.ts';
 import type { KeyInput, ValueInput } from '../calls/inputs.ts';
 import { checkSetOptions } from '../calls/option-checks.ts';
 import type { SetOptions } from '../calls/options.ts';
+import type { Internals } from './internals.ts';
+import { SetRetries } from './set-retries.ts';
 
 type Keyed<T> = { readonly key: KeyInput; readonly value: T };
 type Entry<T> = Keyed<T> | readonly [KeyInput, T];
@@ -18,8 +21,6 @@ export type SetManyError = CoterieError & {
   readonly unknown: readonly KeyInput[];
 };
 
-type Target = { set(key: KeyInput, value: ValueInput, options: SetOptions): Promise<void> };
-
 const SETS_MAX = 64;
 const BYTES_MAX = 2 * 1024 * 1024;
 /** After so many retryable failures in a row the rest is not sent, since each would wait in vain. */
@@ -33,7 +34,7 @@ const keyedOf = <T>(entry: Entry<T>): Keyed<T> =>
     : { ...(entry as Keyed<T>) };
 
 export const setMany = async <T>(
-  target: Target,
+  { executor, setter }: Internals,
   entries: Entries<T>,
   encode: (value: T) => ValueInput,
   options: SetOptions,
@@ -45,6 +46,7 @@ export const setMany = async <T>(
   }
   const failed = { refused: [] as KeyInput[], unknown: [] as KeyInput[] };
   const open = { sets: 0, bytes: 0 };
+  const retries = new SetRetries();
   let [count, failuresInRow] = [0, 0];
   let hasGivenUp = false;
   let first: CoterieError | undefined;
@@ -56,9 +58,11 @@ export const setMany = async <T>(
     open.sets += 1;
     try {
       if (Object.keys(entry).length > 2) throw new CoterieError('BAD_ARGUMENT', NO_OPTIONS);
-      const value = encode(entry.value);
-      open.bytes += bytes = Number(value?.length) || 0;
-      await target.set(entry.key, value, options);
+      const value = bytesToSend(encode(entry.value), 'text or bytes (for JSON, use db.as(json()))');
+      const key = keyOf(entry.key);
+      open.bytes += bytes = value.length;
+      const send = (): Promise<void> => setter.set(key, value, options);
+      await (executor.mayRetry ? retries.run(key, send) : send());
       failuresInRow = 0;
     } catch (thrown) {
       // Any other error comes from the codec.
@@ -77,6 +81,7 @@ export const setMany = async <T>(
   try {
     for await (const given of entries) {
       const entry = keyedOf(given);
+      while (retries.isRepeating) await nextEnd();
       count += 1;
       if (hasGivenUp) failed.refused.push(entry.key);
       else void set(entry);

@@ -2,7 +2,13 @@
 import { CoterieError } from '../../core/base/errors.ts';
 import { isThenable } from '../../core/base/realms.ts';
 import type { KeyInput, KeyPart, ValueInput } from '../calls/inputs.ts';
-import { BOUNDS, LIFETIME, checkPlace, withoutIndex } from '../calls/option-place.ts';
+import {
+  BOUNDS,
+  LIFETIME,
+  checkDeleteBounds,
+  checkPlace,
+  withoutIndex,
+} from '../calls/option-place.ts';
 import type {
   Applied,
   Change,
@@ -18,6 +24,8 @@ import type {
 } from '../calls/options.ts';
 import type { Values } from '../calls/values.ts';
 import type { Codec } from '../datatypes/codecs.ts';
+import { INTERNALS } from './internals.ts';
+import type { Internals } from './internals.ts';
 import type { GotOne, OneOf } from './many.ts';
 import { withCursor } from './ranges.ts';
 import type { Range, Row } from './ranges.ts';
@@ -37,6 +45,7 @@ export type TypedRow<T> = TypedValues<T> & Pick<Row, 'sort' | 'sortText'>;
 
 /** The methods of `Client` that a typed client wraps. */
 export type BytesClient = {
+  readonly [INTERNALS]: Internals;
   get(key: KeyInput, options: GetOptions): Promise<Values>;
   range(group: KeyPart, options: RangeOptions): Range;
   deleteRange(group: KeyPart, options: DeleteRangeOptions): Promise<{ readonly deleted: number }>;
@@ -102,7 +111,7 @@ export class TypedClient<T> {
     group: KeyPart,
     options: DeleteRangeOptions = {},
   ): Promise<{ readonly deleted: number }> {
-    checkPlace(arguments, 1, BOUNDS);
+    checkDeleteBounds(arguments, 1);
     return this.#client.deleteRange(group, withoutIndex(options));
   }
 
@@ -153,7 +162,9 @@ export class TypedClient<T> {
 
   async setMany(entries: Entries<T>, options: SetOptions = {}): Promise<void> {
     checkPlace(arguments, 1, LIFETIME);
-    return setMany(this.#client, entries, (value) => this.#codec.encode(value), { ...options });
+    return setMany(this.#client[INTERNALS], entries, (value) => this.#codec.encode(value), {
+      ...options,
+    });
   }
 
   async put(key: KeyInput, value: T, options: WriteOptions = {}): Promise<Applied> {

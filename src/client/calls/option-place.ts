@@ -12,14 +12,15 @@ const BARE_TYPES: ReadonlySet<string> = new Set(['number', 'bigint', 'string']);
 const isBare = (value: unknown): boolean =>
   BARE_TYPES.has(typeof value) || (value !== undefined && (isDate(value) || isBytes(value)));
 
-/** The first argument from the place `at` on. The index that an array gives its callback is none. */
-const givenAt = (args: IArguments, at: number): unknown => {
-  const isCallback =
-    args.length > at + 1 &&
-    typeof args[args.length - 2] === 'number' &&
-    Array.isArray(args[args.length - 1]);
-  return isCallback ? undefined : (args[at] ?? args[at + 1]);
-};
+/** Whether the last two arguments are the index and the array that a callback of an array gets. */
+const isCallback = (args: IArguments, at: number): boolean =>
+  args.length > at + 1 &&
+  typeof args[args.length - 2] === 'number' &&
+  Array.isArray(args[args.length - 1]);
+
+/** The first argument from the place `at` on. The 0 or '' that `ttl && { ttlMs: ttl }` leaves is none. */
+const givenAt = (args: IArguments, at: number): unknown =>
+  isCallback(args, at) ? undefined : args[at] || args[at + 1] || undefined;
 
 const refusal = (form: string, found: unknown): CoterieError =>
   new CoterieError('BAD_ARGUMENT', `expected ${form}, found ${kindOf(found)}`);
@@ -28,6 +29,12 @@ const refusal = (form: string, found: unknown): CoterieError =>
 export const checkPlace = (args: IArguments, at: number, form: string): void => {
   const given = givenAt(args, at);
   if (isBare(given)) throw refusal(form, given);
+};
+
+/** `checkPlace` for a delete, which also refuses 0 and '': without bounds it would take every row. */
+export const checkDeleteBounds = (args: IArguments, at: number): void => {
+  const given: unknown = args[at] ?? args[at + 1];
+  if (isBare(given) && !isCallback(args, at)) throw refusal(BOUNDS, given);
 };
 
 /** For options that have passed `checkPlace`, and are passed on to another method. */

@@ -313,6 +313,8 @@ class Operation {
     const { transport, clock } = this.#parts;
     const isQueued = this.#state === 'trying' && !this.#isAwaited;
     if (isQueued && transport.problem() === undefined) return this.#expired();
+    // A last try with hardly any time could turn this refusal into an unknown outcome.
+    if (this.#state === 'resting' && this.#last?.code === 'OVERLOADED') return this.#expired();
     this.#deadline = clock.setTimeout(() => this.#expired(), this.#leftMs());
   }
 

@@ -100,6 +100,7 @@ const welcomeOf = (
       contextBytesMax: CONTEXT_BYTES_MAX,
       frameBytesMax: config.links.clientFrameBytesMax,
       inFlightMax: config.inFlightMax,
+      heartbeatMs: config.links.heartbeatMs,
       manyMax: MANY_MAX,
       watchesMax: config.watches.perConnectionMax,
     },

@@ -1,6 +1,7 @@
 /** Many keys, misplaced arguments, scans and the stacks of errors. */
 import * as assert from 'node:assert/strict';
 import { json } from '../../../src/client/datatypes/codecs.ts';
+import { Rate } from '../../../src/core/load/rate.ts';
 import { suite } from '../../suite.ts';
 import { simulated } from '../simulated.ts';
 import { failed, inProcess } from '../world.ts';
@@ -43,6 +44,63 @@ story('setMany stores all, 64 at a time, and the last value of a key', async ({ 
     read[index] = error?.code ?? values.values[0];
   }
   assert.deepEqual(read, ['BAD_ARGUMENT', ...[...read.keys()].slice(1, -1), -1]);
+});
+
+for (const [perSecond, count] of [
+  [100, 800],
+  [5, 120],
+]) {
+  story(
+    `a rate of ${perSecond} only slows setMany`,
+    async ({ client, clock, link }, { connect }) => {
+      const rate = new Rate(perSecond, clock.monotonicMs());
+      watched(link, () => {
+        const retryAfterMs = rate.take(perSecond, clock.monotonicMs());
+        return retryAfterMs > 0 && failed('OVERLOADED', { retryAfterMs });
+      });
+      await client.as(json()).setMany(entries(count));
+      assert.equal((await all(connect(1).client.scan())).length, count);
+    },
+  );
+}
+
+story(
+  'setMany does not repeat an entry over a later one of its key',
+  async ({ client, clock, link }) => {
+    const untilMs = clock.monotonicMs() + 6000;
+    const isRefused = ({ commands }) =>
+      commands?.[0].args[0].length === 5 && clock.monotonicMs() < untilMs;
+    watched(link, (request) => isRefused(request) && failed('OVERLOADED', { retryAfterMs: 100 }));
+    await client.setMany([
+      ['k', 'first'],
+      ['k', 'last'],
+    ]);
+    assert.equal((await client.get('k')).text(), 'last');
+  },
+);
+
+story(
+  'a set is not sent to an overloaded node just before its deadline',
+  async ({ client, link }) => {
+    const counts = watched(link, () => failed('OVERLOADED', { retryAfterMs: 4900 }));
+    await assert.rejects(client.set('k', 'v'), { code: 'OVERLOADED', outcome: 'refused' });
+    assert.equal(counts.sent, 1);
+  },
+);
+
+story('setMany gives up on a node that stays overloaded', async (_, { connect }) => {
+  for (const [retriesMax, sentMax] of [
+    [0, 3],
+    [10, 100],
+  ]) {
+    const { client, link } = connect(0, 0, { retriesMax });
+    const counts = watched(link, () => failed('OVERLOADED', { retryAfterMs: 500 }));
+    await assert.rejects(client.as(json()).setMany(entries(3)), {
+      code: 'OVERLOADED',
+      outcome: 'refused',
+    });
+    assert.ok(counts.sent <= sentMax);
+  }
 });
 
 story('setMany tells refused and unknown keys apart', async ({ client, link }) => {
@@ -116,7 +174,7 @@ calls('a lifetime or a bound in the place of options is refused', async () => {
     deleteRange: ['g'],
     watchGroup: ['g'],
   };
-  for (const bare of [60_000, 0, 5n, new Date(), '1h', new Uint8Array(1)]) {
+  for (const bare of [60_000, 5n, new Date(), '1h', new Uint8Array(1)]) {
     const tries = [
       ...[db, typed].flatMap((to) =>
         Object.entries(before).map(
@@ -147,6 +205,33 @@ calls('a lifetime or a bound in the place of options is refused', async () => {
   assert.deepEqual(heard, []);
   await Promise.all(missingBounds);
 });
+
+story(
+  'what `value && { value }` leaves means no options, but not to deleteRange',
+  async ({ client: db }) => {
+    await db.set(['g', 'row'], '1');
+    for (const none of [0, '', 0n, NaN]) {
+      for (const to of [db, db.as(json())]) {
+        await to.set('k', '1', none);
+        await to.modify('k', () => '2', none);
+        await to.setMany([['k', '3']], none);
+        await to.put('p', '1', none);
+        await to.update('p', () => '2', none);
+        await assert.rejects(to.deleteRange('g', none), { code: 'BAD_ARGUMENT' });
+        assert.throws(() => to.range('g', none, 'z'), { code: 'BAD_ARGUMENT' });
+        assert.equal((await all(to.range('g', none))).length, 1);
+        const changes = to.watchGroup('g', none);
+        assert.equal((await changes.next()).value.sortText(), 'row');
+        await changes.return();
+      }
+      await db.increment('n', 1, none);
+      await db.counterOf('n', none).increment(1, none);
+      await db.mapOf('m', none).set('field', 'v', none);
+      assert.ok((await all(db.putMany([{ key: 'p', value: '1' }], none)))[0].applied);
+      assert.equal((await all(db.scan(none))).length, 4);
+    }
+  },
+);
 
 story('methods serve as callbacks of arrays', async ({ client: db }) => {
   const [keys, typed, counter] = [['a', 'b'], db.as(json()), db.counterOf('a')];
