@@ -2,20 +2,24 @@
  * Decides when this node steps aside, and when it comes back (RULES D5). The readiness actor then
  * hands its keys over.
  *
- *   well ──a slow second──▶ confirming ──the fourth in five──▶ staying ──its least stay──▶ recovering
- *     ▲                         │                                                             │
- *     └─────────────────────────┴──────────────────five seconds without one───────────────────┘
+ *   well ──four slow seconds in five──▶ staying ──its least stay──▶ recovering
+ *    ▲ ▲                                   │                          │    │
+ *    │ └──it is well, and a peer is slow───┴──────────────────────────┘    │
+ *    └────────────────────five seconds without a slow one──────────────────┘
  *
  *   any of them ──an operator's order──▶ ordered ──its end──▶ well
  */
 import { assign, setup } from 'xstate';
 import { knob } from '../src/core/base/knobs.ts';
-import { priorityOf } from '../src/core/ring/aside.ts';
 import type { Aside } from '../src/core/ring/aside.ts';
 
 export type AsideEvent =
-  /** In the last second this node alone was slow, or was the end of a broken link that yields. */
+  /** In four of the last five seconds this node alone was slow, or the yielding end of a broken link. */
   | { readonly type: 'node.slow'; readonly finding: Aside }
+  /** The last second was slow or nearly so, which is not enough to step aside. */
+  | { readonly type: 'node.nearly-slow' }
+  /** Another node would step aside if this one came back. */
+  | { readonly type: 'peer.slow' }
   /** Another node stays aside instead, or the setting has turned this off. */
   | { readonly type: 'aside.overruled' }
   | { readonly type: 'aside.ordered' }
@@ -26,6 +30,8 @@ export type AsidePorts = {
   mayStepAside(finding: Aside): boolean;
   /** Says why the node should be aside, or with undefined that it should not. */
   decide(aside: Aside | undefined): void;
+  /** Tells the peers that this node is slow, and may not step aside. */
+  reportBlocked(finding: Aside): void;
   monotonicMs(): number;
 };
 
@@ -33,20 +39,47 @@ export type AsideInput = { readonly ports: AsidePorts };
 
 export type AsideContext = AsideInput & {
   readonly finding: Aside | undefined;
-  readonly slowSeconds: number;
+  readonly slowAtMs: number;
   /** The least length of the present or the last stay, and when the last one ended. */
   readonly stayMs: number;
   readonly returnedAtMs: number;
+  /** How long it must have been well to end a stay early, and whether the last one ended so. */
+  readonly wellMsMin: number;
+  readonly hasReturnedEarly: boolean;
 };
 
-const SLOW_SECONDS = knob('aside.slowSeconds', 4, [2]);
 const FIRST_STAY_MS = knob('aside.firstStayMs', 5000, [10]);
 const RECOVERY_MS = knob('aside.recoveryMs', 5000, [1500]);
+/** Seconds that are nearly slow prolong a stay only for so long after the node was slow. */
+const HYSTERESIS_MS = knob('aside.hysteresisMs', 25_000, [2000]);
+const FIRST_WELL_MS = knob('aside.firstWellMs', 5000, [1500]);
+/** A node that is slow so soon after an early return waits longer before the next one. */
+const RELAPSE_MS = knob('aside.relapseMs', 60_000, [5000]);
 /** Each stay is longer than the last, so that slowness which follows the keys changes ever less. */
 const STAY_GROWTH = 3;
 const STAY_MS_MAX = 3_600_000;
-/** After so long without a stay, the next one is short again. */
+/** After so long neither slow nor aside, the next stay is short again. */
 const RESET_MS = 600_000;
+
+const grown = (ms: number): number => Math.min(STAY_MS_MAX, STAY_GROWTH * ms);
+
+const wellForMs = ({ ports, slowAtMs }: AsideContext): number => ports.monotonicMs() - slowAtMs;
+
+/** What changes when a node that is not aside is found slow. */
+const afterSlowness = (
+  context: AsideContext,
+): Pick<AsideContext, 'slowAtMs' | 'stayMs' | 'wellMsMin' | 'hasReturnedEarly'> => {
+  const { ports, slowAtMs, returnedAtMs, stayMs, wellMsMin, hasReturnedEarly } = context;
+  const nowMs = ports.monotonicMs();
+  const quietMs = nowMs - Math.max(slowAtMs, returnedAtMs);
+  const afterRelapseMs = hasReturnedEarly ? grown(wellMsMin) : wellMsMin;
+  return {
+    slowAtMs: nowMs,
+    stayMs: quietMs > RESET_MS ? 0 : stayMs,
+    wellMsMin: quietMs > RELAPSE_MS.value ? FIRST_WELL_MS.value : afterRelapseMs,
+    hasReturnedEarly: false,
+  };
+};
 
 export const asideMachine = setup({
   types: {
@@ -55,39 +88,41 @@ export const asideMachine = setup({
     events: {} as AsideEvent,
   },
   delays: {
-    // Four more seconds are judged within this time.
-    confirmation: 4600,
     stay: ({ context }) => context.stayMs,
     recovery: () => RECOVERY_MS.value,
   },
   guards: {
-    isConfirmed: ({ context, event }) =>
-      context.slowSeconds + 1 >= SLOW_SECONDS.value &&
-      event.type === 'node.slow' &&
-      context.ports.mayStepAside(event.finding),
+    mayStepAside: ({ context, event }) =>
+      event.type === 'node.slow' && context.ports.mayStepAside(event.finding),
+    wasSlowLately: ({ context }) => wellForMs(context) < HYSTERESIS_MS.value,
+    mayReturnEarly: ({ context }) => wellForMs(context) >= context.wellMsMin,
   },
   actions: {
-    recordWell: assign({ finding: undefined, slowSeconds: 0 }),
+    recordWell: assign({ finding: undefined }),
+    recordBlocked: assign(({ context }) => afterSlowness(context)),
+    recordStay: assign(({ context, event }) => {
+      if (event.type !== 'node.slow') return {};
+      const next = afterSlowness(context);
+      return {
+        ...next,
+        finding: event.finding,
+        stayMs: Math.max(FIRST_STAY_MS.value, grown(next.stayMs)),
+      };
+    }),
     recordSlow: assign(({ context, event }) =>
       event.type === 'node.slow'
-        ? { finding: event.finding, slowSeconds: context.slowSeconds + 1 }
-        : {},
-    ),
-    // The whole site is told of each new finding, so other figures alone make none.
-    recordCause: assign(({ context, event }) =>
-      event.type === 'node.slow' && priorityOf(event.finding) !== priorityOf(context.finding!)
-        ? { finding: event.finding }
+        ? { finding: event.finding, slowAtMs: context.ports.monotonicMs() }
         : {},
     ),
     recordOrder: assign({ finding: { cause: 'operator' } }),
-    recordStay: assign(({ context: { ports, stayMs, returnedAtMs } }) => {
-      const isFirst = ports.monotonicMs() - returnedAtMs > RESET_MS;
-      return {
-        stayMs: isFirst ? FIRST_STAY_MS.value : Math.min(STAY_MS_MAX, STAY_GROWTH * stayMs),
-      };
-    }),
-    recordReturn: assign({ returnedAtMs: ({ context }) => context.ports.monotonicMs() }),
-    resetStay: assign({ returnedAtMs: -Infinity }),
+    recordReturn: assign(({ context, event }) => ({
+      returnedAtMs: context.ports.monotonicMs(),
+      hasReturnedEarly: event.type === 'peer.slow',
+    })),
+    resetStay: assign({ slowAtMs: -Infinity, returnedAtMs: -Infinity }),
+    reportBlocked: ({ context, event }) => {
+      if (event.type === 'node.slow') context.ports.reportBlocked(event.finding);
+    },
     decide: ({ context }) => context.ports.decide(context.finding),
   },
 }).createMachine({
@@ -95,43 +130,38 @@ export const asideMachine = setup({
   context: ({ input }) => ({
     ports: input.ports,
     finding: undefined,
-    slowSeconds: 0,
+    slowAtMs: -Infinity,
     stayMs: 0,
     returnedAtMs: -Infinity,
+    wellMsMin: 0,
+    hasReturnedEarly: false,
   }),
   initial: 'well',
   on: { 'aside.ordered': '.ordered', 'aside.ended': { target: '.well', actions: 'resetStay' } },
   states: {
     well: {
       entry: ['recordWell', 'decide'],
-      on: { 'node.slow': { target: 'confirming', actions: 'recordSlow' } },
-    },
-    confirming: {
       on: {
         'node.slow': [
-          { guard: 'isConfirmed', target: 'aside', actions: 'recordSlow' },
-          { actions: 'recordSlow' },
+          { guard: 'mayStepAside', target: 'aside', actions: 'recordStay' },
+          { actions: ['recordBlocked', 'reportBlocked'] },
         ],
       },
-      after: { confirmation: 'well' },
     },
     aside: {
-      entry: ['recordStay', 'decide'],
+      entry: 'decide',
       exit: 'recordReturn',
-      on: { 'aside.overruled': 'well' },
+      on: { 'aside.overruled': 'well', 'peer.slow': { guard: 'mayReturnEarly', target: 'well' } },
       initial: 'staying',
       states: {
         staying: {
-          on: { 'node.slow': { actions: ['recordCause', 'decide'] } },
+          on: { 'node.slow': { actions: ['recordSlow', 'decide'] } },
           after: { stay: 'recovering' },
         },
         recovering: {
           on: {
-            'node.slow': {
-              target: 'recovering',
-              reenter: true,
-              actions: ['recordCause', 'decide'],
-            },
+            'node.slow': { target: 'recovering', reenter: true, actions: ['recordSlow', 'decide'] },
+            'node.nearly-slow': { guard: 'wasSlowLately', target: 'recovering', reenter: true },
           },
           after: { recovery: '#aside.well' },
         },

@@ -8,6 +8,27 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['actors/readiness', `target: 'yielding'`, `target: 'aside'`]],
     story: ['test/sim/aside-stories', 'orders hand a busy key over'],
   },
+  // A seed is too short for the next four, and does not judge which node is aside.
+  {
+    name: 'a node that half of the limits keep aside for ever (D5)',
+    changes: [['actors/aside', 'wellForMs(context) < HYSTERESIS_MS.value', 'true']],
+    story: ['test/sim/aside-return-stories', 'a node comes back that commits'],
+  },
+  {
+    name: 'a well node that stays aside while another is slow (D5)',
+    changes: [['actors/aside', 'wellForMs(context) >= context.wellMsMin', 'false']],
+    story: ['test/sim/aside-return-stories', 'makes way for one with late messages'],
+  },
+  {
+    name: 'a well node whose old delays hide a slow one (D5)',
+    changes: [['src/node/cluster/readiness/aside-capability', 'delays.forgetSlowness()', '']],
+    story: ['test/sim/aside-return-stories', 'makes way for one with a quota'],
+  },
+  {
+    name: 'two nodes that step aside in turn for ever (D5)',
+    changes: [['actors/aside', 'grown(wellMsMin)', 'wellMsMin']],
+    story: ['test/sim/aside-return-stories', 'swaps die out'],
+  },
   // A needless repair is harmless.
   {
     name: 'no second comparison in anti-entropy',

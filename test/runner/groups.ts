@@ -89,6 +89,7 @@ const LONG: readonly string[] = [
   'redis/pubsub',
   'release/',
   'sim/admission-stories',
+  'sim/aside-return-stories',
   'sim/aside-stories',
   'sim/backup-page-stories',
   'sim/backup-seeds',

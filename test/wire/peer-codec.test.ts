@@ -127,6 +127,7 @@ const ONE_OF_EACH: readonly PeerMessage[] = [
     readiness: { phase: 'ready', serial: 3 },
     brokenLink: { peer: 'n3', yields: true },
   },
+  { type: 'aside.blocked', finding: { cause: 'disk', delayMs: 80, peersMs: 2 } },
   { type: 'roots.ask', request: 8 },
   { type: 'roots', request: 8, roots: bytes },
   { type: 'roots', request: 8, roots: bytes, views: bytes },

@@ -1,5 +1,6 @@
 /** Judges whether a node should step aside, by its own delays and its peers' (RULES D5). Pure. */
 import type { NodeId } from '../base/ids.ts';
+import { knob } from '../base/knobs.ts';
 
 /** A late event loop also delays commits and pings, so it is judged first. */
 export const DELAY_KINDS = ['process', 'disk', 'network'] as const;
@@ -44,15 +45,36 @@ export const slownessOf = (
   own: Figures,
   peers: readonly Figures[],
   { factor, atLeastMs, peersMin }: SlownessLimits,
+  kinds: readonly DelayKind[] = DELAY_KINDS,
 ): Aside | undefined => {
   if (peers.length < peersMin) return undefined;
   const highest = (name: keyof Figures): number => Math.max(...peers.map((peer) => peer[name]));
   const busiestFrom = Math.max(BUSIEST_PERCENT, BUSIEST_FACTOR * highest('cpuPercent'));
   const explainedMs = own.cpuPercent > Math.min(BUSY_PERCENT, busiestFrom) ? own.process : 0;
-  const cause = DELAY_KINDS.find(
+  const cause = kinds.find(
     (kind) => own[kind] > Math.max(atLeastMs, factor * highest(kind), factor * explainedMs),
   );
   return cause && { cause, delayMs: Math.round(own[cause]), peersMs: Math.round(highest(cause)) };
+};
+
+/** A node is slow if `SLOW_SECONDS` of its last so many seconds were. */
+export const JUDGED_SECONDS = 5;
+const SLOW_SECONDS = knob('aside.slowSeconds', 4, [2]);
+
+/**
+ * Returns why a node is slow, if it is, given the findings of its last seconds. The whole site is
+ * told of each new reason, so the `known` one stands while any of those seconds has its cause.
+ */
+export const confirmedOf = (
+  seconds: readonly (Aside | undefined)[],
+  known: Aside | undefined,
+): Aside | undefined => {
+  const last = seconds.at(-1);
+  const slow = seconds.filter((each) => each !== undefined);
+  if (last === undefined) return undefined;
+  if (known !== undefined && priorityOf(last) > priorityOf(known)) return last;
+  if (slow.length < SLOW_SECONDS.value) return undefined;
+  return slow.some(({ cause }) => cause === known?.cause) ? known : last;
 };
 
 /** A peer as a third node hears it: the nodes that it finds down, and whether it is aside. */

@@ -46,6 +46,11 @@ export class Delays {
     return [...this.#heard.values()].map(({ report }) => report.figures);
   }
 
+  /** The peers that have reported lately. */
+  get reporters(): readonly NodeId[] {
+    return [...this.#heard.keys()];
+  }
+
   /** The link of this node that a third one has last reported as broken, if it still is. */
   get brokenLink(): BrokenLink | undefined {
     return [...this.#heard.values()]
@@ -85,6 +90,12 @@ export class Delays {
     this.#reported = reported;
     this.#misses = ring.nodesOfSite().filter(isDown).slice(0, MISSES_MAX);
     this.measuredAtMs = nowMs;
+  }
+
+  /** Lowers what it reports to the delays of the last period. */
+  forgetSlowness(): void {
+    for (const kind of DELAY_KINDS)
+      this.#means[kind] = Math.min(this.#means[kind] ?? 0, this.own[kind]);
   }
 
   /** Returns what follows the pong to `peer`, once there is something to report. */
