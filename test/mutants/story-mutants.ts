@@ -467,7 +467,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   },
   {
     name: 'a renewal that drops plain siblings (T11)',
-    changes: [['src/core/datatypes/commands/table', 'it.isTyped === true ||', 'true ||']],
+    changes: [['src/core/datatypes/commands/table', '!hasPlainValue(record, nowMs)', 'true']],
     story: ['test/client/api/expiry', 'expire loses no value'],
   },
   // In the seeds only pages have signed tokens, and they send nothing but ordinary watches.

@@ -2,7 +2,7 @@ import * as assert from 'node:assert/strict';
 import { stateOf } from '../../src/core/datatypes/record-state.ts';
 import { suite } from '../suite.ts';
 import { REAPING, codeOf, until } from './cluster.ts';
-import { KEY, lastOf, requestOf, typed } from './typed-cluster.ts';
+import { KEY, lastOf, requestOf, send, typed } from './typed-cluster.ts';
 
 const stories = suite('operations');
 

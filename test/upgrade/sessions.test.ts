@@ -6,14 +6,13 @@ import { buildRelease, today, withCluster } from './clusters.ts';
 
 const sessions = suite('sessions of 0.3.0');
 
-const release = buildRelease('d36b020d');
+const release = await buildRelease('d36b020d');
 const program = PROGRAMS.find(({ file }) => file === 'convert-sessions.mjs');
 const KEYS = Array.from({ length: 120 }, (_, at) => `session:${at}`);
 const HOUR_MS = 3_600_000;
 // On a busy machine no other node may take a key over, since a save could then undo a logout.
 const settings = [
   '--partitions=8',
-  '--aside-factor=0',
   '--request-timeout-ms=30000',
   '--suspicion-down-after-ms=30000',
 ];
