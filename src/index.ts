@@ -1,5 +1,4 @@
 /** `coterie`: a node inside any Node.js program. The steps of its start are in `src/server`. */
-import { lockDataDirectory } from './adapters/data-lock.ts';
 import { once } from './adapters/once.ts';
 import type { Client } from './client/api/client.ts';
 import type { NodeId } from './core/base/ids.ts';
@@ -17,8 +16,9 @@ import { observersOf } from './server/start-observers.ts';
 import { partsOf } from './server/start-parts.ts';
 import { planStart } from './server/start-plan.ts';
 import { NodeSecurity } from './server/start-security.ts';
+import { openWhenFree } from './server/start-storage.ts';
 import { warnOfNode, warnOfStart } from './server/start-warnings.ts';
-import { openStorage, readStored } from './server/storage.ts';
+import { readStored } from './server/storage.ts';
 import { withHomeSite } from './server/strong-prefixes.ts';
 import { planStrongStart, runStrongStart } from './server/strong-start.ts';
 import { startTemporary } from './server/temporary-node.ts';
@@ -52,7 +52,7 @@ export type RunningNode = {
 
 /**
  * Starts a node. Without `bootstrap` and `seeds`, an empty `dataDir` founds a cluster of this one
- * node. Throws RangeError for invalid options, DataDirectoryError if the directory is in use or
+ * node. Throws RangeError for invalid options, DataDirectoryError if the directory stays in use or
  * belongs to another node or cluster, and the system's error if it cannot listen on the address.
  */
 export const startNode = async (
@@ -60,17 +60,11 @@ export const startNode = async (
 ): Promise<RunningNode> => {
   if (given.temporary === true) return startTemporary(given, startNode);
   const plan = planStart(given);
-  const { options, config, claim, credentials, redisAddress } = plan;
-  const unlock = lockDataDirectory(options.dataDir);
+  const { options, claim, credentials, redisAddress } = plan;
+  const { storage, unlock } = await openWhenFree(plan);
   /** What is open so far, the latest first. A start that fails closes it. */
-  const closers = [unlock];
+  const closers = [() => storage.close(() => undefined), unlock];
   try {
-    const storage = openStorage(
-      options.dataDir,
-      config.replica.logBytes,
-      options.readAhead === true,
-    );
-    closers.unshift(() => storage.close(() => undefined));
     const { id, founders } = claimDataDirectory(storage, claim);
     const strong = founders && withHomeSite(claim.strong, options.strongSite, founders);
     const founding = founders && { ...plan.cluster, founders, strong };

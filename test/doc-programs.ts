@@ -68,11 +68,14 @@ export const PROGRAMS = documents.flatMap((document) => {
     const code = joined(blocks.map(([, example]) => example));
     return { document, line: 1, file: 'examples.mjs', code, packages: [] };
   }
-  return blocks.map(({ 1: code, index }) => {
-    const line = text.slice(0, index).split('\n').length;
-    const file = /^ *\/\/ ([\w-]+\.mjs)\b/.exec(code)?.[1] ?? `line-${line}.mjs`;
-    return { document, line, file, code, packages: packagesOf(code) };
-  });
+  // interop/pm2.test.ts runs the program that needs pm2.
+  return blocks
+    .filter(([, code]) => !code.includes('NODE_APP_INSTANCE'))
+    .map(({ 1: code, index }) => {
+      const line = text.slice(0, index).split('\n').length;
+      const file = /^ *\/\/ ([\w-]+\.mjs)\b/.exec(code)?.[1] ?? `line-${line}.mjs`;
+      return { document, line, file, code, packages: packagesOf(code) };
+    });
 });
 
 /** Makes `coterie` this checkout for the programs under `project`. */

@@ -192,6 +192,7 @@ live(
         cluster.dataDir('n1'),
         '--listen',
         '127.0.0.1:0',
+        '--lock-wait-ms=0',
       ]);
       assert.equal(again.code, 3);
       assert.match(again.stderr, /in use by process/);

@@ -127,13 +127,13 @@ export const redisWorkloads = (urlOf) =>
   );
 
 /** Runs the workloads side by side. After a failed step, `advanced` and `stop` throw its error. */
-export const startLoad = (workloads) => {
+export const startLoad = (workloads, stepMsMin = STEP_MS_MIN) => {
   const steps = workloads.map(() => 0);
   const load = { isStopped: false };
   const ended = Promise.all(
     workloads.map(async ({ step }, at) => {
       for (; !load.isStopped; steps[at]++)
-        await Promise.all([step(steps[at] + 1), setTimeout(STEP_MS_MIN)]);
+        await Promise.all([step(steps[at] + 1), setTimeout(stepMsMin)]);
     }),
   );
   ended.catch(() => (load.isStopped = true));

@@ -163,6 +163,8 @@ export class LocalCluster {
     const child = fork(COMMAND_PATH, args, {
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
       execArgv: [...process.execArgv, ...NODE_FLAGS],
+      // The holder of a directory would be another cluster, which is not about to stop.
+      env: { ...process.env, COTERIE_LOCK_WAIT_MS: '0' },
       // In a process group of its own: Ctrl-C reaches only us, and we drain the nodes.
       detached: true,
     });

@@ -508,7 +508,12 @@ export const LIMITS = {
   drainTimeoutMs: ms(
     10_000,
     [0, HOUR_MS],
-    'How long a stopping node waits for requests in progress.',
+    'How long a stopping node waits for requests in progress, and for its clients to leave.',
+  ),
+  lockWaitMs: ms(
+    30_000,
+    [0, HOUR_MS],
+    'How long a starting node waits for a data directory that another process holds. With 0 it fails at once.',
   ),
 } as const satisfies Limits;
 

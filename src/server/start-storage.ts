@@ -1,0 +1,44 @@
+/** Opens the data directory of a starting node, whose predecessor may still be stopping. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { DataDirectoryError, lockDataDirectory } from '../adapters/data-lock.ts';
+import { pinoTrace } from '../adapters/pino-trace.ts';
+import { systemClock } from '../adapters/system-clock.ts';
+import type { Storage } from '../ports/storage.ts';
+import type { StartPlan } from './start-plan.ts';
+import { openStorage } from './storage.ts';
+
+type LockedStorage = { readonly storage: Storage; readonly unlock: () => void };
+
+const RETRY_MS = 100;
+
+/** A holder in another container shows only when the file is opened. */
+const open = ({ options, config }: StartPlan): LockedStorage => {
+  const { dataDir, readAhead } = options;
+  const unlock = lockDataDirectory(dataDir);
+  try {
+    return { storage: openStorage(dataDir, config.replica.logBytes, readAhead === true), unlock };
+  } catch (error) {
+    unlock();
+    throw error;
+  }
+};
+
+/** Rejects with DataDirectoryError: after `lockWaitMs` if another process holds it, else at once. */
+export const openWhenFree = async (plan: StartPlan): Promise<LockedStorage> => {
+  const { id, logLevel = 'info', logTo } = plan.options;
+  const waitMs = plan.config.lockWaitMs;
+  const untilMs = systemClock.monotonicMs() + waitMs;
+  for (let isFirst = true; ; isFirst = false) {
+    try {
+      return open(plan);
+    } catch (error) {
+      if (!(error instanceof DataDirectoryError) || error.problem.type !== 'locked') throw error;
+      if (error.problem.pid === process.pid || systemClock.monotonicMs() >= untilMs) throw error;
+      if (isFirst) {
+        const trace = pinoTrace(logLevel, id === undefined ? {} : { node: id }, logTo);
+        trace.log('warn', 'node.directory.awaited', { why: error.message, waitMs });
+      }
+    }
+    await sleep(RETRY_MS);
+  }
+};
