@@ -12,6 +12,7 @@ import { durationIn } from '../shared/flag-values.ts';
 import { expiryOf } from './expiry.ts';
 import { rolesOf } from './role.ts';
 import { tableText } from '../shared/table.ts';
+import { note } from '../shared/terminal.ts';
 import { flagValue, readFile, readOrBegin, repeated, saveFile, withFile } from './tokens-file.ts';
 import type { WrittenToken } from './tokens-file.ts';
 
@@ -95,6 +96,13 @@ const add = ({ file, name, role, rate, expires: typed, json }: Flags): void => {
   const entry: WrittenToken = { name, hash, roles, requestsPerSecondMax: rate, expires };
   const content = readOrBegin(file);
   saveFile(file, { ...content, tokens: [...content.tokens, entry] });
+  const hashes = content.tokens.filter((it) => it.name === name).map((it) => it.hash.slice(0, 12));
+  if (hashes.length > 0) {
+    note(
+      `the name ${name} was in use, and \`token remove\` by that name removes the new token too. ` +
+        `Remove an earlier one by its hash: ${hashes.join(', ')}`,
+    );
+  }
   if (json === true) print({ ...entry, token });
   else process.stdout.write(`${token}\n`);
 };
