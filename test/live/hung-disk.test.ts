@@ -45,7 +45,7 @@ const endOf = async (name, isFirst, signals = []) => {
   await using _ = await blockCommits(dataDir);
   const [, address] = /"address":"(ws:[^"]+)"/.exec(node.log());
   spawnSync(process.execPath, [MAIN, 'put', 'k', 'v', '--url', address, '--timeout', '1s']);
-  for (const signal of signals) node.signal(signal);
+  for (const signal of signals) node.insist(signal);
   const end = await node.ended();
   if (signals.length === 0) {
     assert.match(node.log(), /the node stopped: commit failed: a commit took longer than/);

@@ -16,10 +16,22 @@ export const startCommand = (args, isFirst, cwd) => {
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (log += text));
   const closed = once(child, 'close');
   const children = `/proc/${child.pid}/task/${child.pid}/children`;
+  const signal = (name) =>
+    process.kill(isFirst ? parseInt(readFileSync(children, 'utf8')) : child.pid, name);
   return {
     log: () => log,
-    signal: (name) =>
-      process.kill(isFirst ? parseInt(readFileSync(children, 'utf8')) : child.pid, name),
+    signal,
+    /** Signals within half a second count as one, so this sends `name` until the command ends. */
+    insist: (name) => {
+      const timer = setInterval(() => {
+        try {
+          signal(name);
+        } catch {
+          // It has just ended.
+        }
+      }, 200);
+      child.once('exit', () => clearInterval(timer));
+    },
     /** Resolves to the exit code and the signal. */
     ended: () =>
       Promise.race([closed, once(child, 'close', { signal: AbortSignal.timeout(30_000) })]),

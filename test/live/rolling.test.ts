@@ -169,7 +169,9 @@ rolling('a second signal does not wait for what is in flight', async () => {
         untilStatus(client, ({ nodes }) => nodes.some(({ state }) => state === 'draining'), OFTEN),
       () => undefined,
     );
-    assert.equal(await cluster.stop('n1'), 1);
+    // Signals within half a second count as one.
+    const again = setInterval(() => cluster.signal('n1', 'SIGTERM'), 200);
+    assert.equal(await cluster.stop('n1').finally(() => clearInterval(again)), 1);
     await client.close('now');
     await put;
   } finally {

@@ -30,7 +30,7 @@ signals.after(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-/** Sends SIGINT while a proxy holds the command's first values back, and then calls `next`. */
+/** Signals while a proxy holds the command's first values back, and then calls `next`. */
 const interrupt = async (args, next) => {
   const held = [];
   let isOpen = false;
@@ -50,7 +50,8 @@ const interrupt = async (args, next) => {
   const flags = ['--url', `ws://127.0.0.1:${proxy.address().port}`, '--timeout', '60s'];
   using command = startCommand([...args, ...flags], MAY_BE_FIRST);
   await eventually('it writes', () => held.length > 0);
-  command.signal('SIGINT');
+  // Two at once, as under `npm run`. The kernel could join two of the same kind.
+  for (const name of ['SIGINT', 'SIGTERM']) command.signal(name);
   await eventually('it has heard', () => command.log().includes('finishing the keys'));
   next(command, () => {
     isOpen = true;
@@ -65,14 +66,14 @@ signals('overwrite and import finish the keys that they have begun, and exit wit
     await redis.call('FLUSHALL');
     const { end, log } = await interrupt(args, (_, open) => open());
     assert.deepEqual(end, [4, null], log);
-    const [, count] = /(\d+) keys? \w+; run it again: stopped by SIGINT/.exec(log);
+    const [, count] = /(\d+) keys? \w+; run it again: stopped by SIG(?:INT|TERM)/.exec(log);
     assert.ok(count > 0 && count < KEYS, log);
     assert.equal((await redis.call('KEYS *')).length - 1, Number(count));
   }
 });
 
 signals('a second signal quits', async () => {
-  const { end } = await interrupt(OVERWRITE, (command) => command.signal('SIGTERM'));
+  const { end } = await interrupt(OVERWRITE, (command) => command.insist('SIGTERM'));
   assert.deepEqual(end, BY_SIGTERM);
 });
 

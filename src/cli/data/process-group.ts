@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { onStopSignals } from '../shared/signals.ts';
 
 export type ProcessGroup = {
   /** The program's exit code, or as in a shell 128 plus the number of the signal that ended it. */
@@ -11,15 +12,7 @@ export type ProcessGroup = {
   end(graceMs: number): Promise<void>;
 };
 
-const FORWARDED = [
-  'SIGHUP',
-  'SIGINT',
-  'SIGQUIT',
-  'SIGTERM',
-  'SIGUSR1',
-  'SIGUSR2',
-  'SIGWINCH',
-] as const;
+const FORWARDED = ['SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2', 'SIGWINCH'] as const;
 const POLL_MS = 10;
 /** Reads the group's id, and kills the group when its input ends, which it does if this process dies. */
 const WATCHDOG = 'read group || exit; read rest; kill -s KILL -- "-$group"';
@@ -53,6 +46,7 @@ export const startProcessGroup = async (
     group = undefined;
     watchdog.kill('SIGKILL');
   };
+  onStopSignals(signal, signal);
   for (const name of FORWARDED) process.on(name, () => signal(name));
   // Ctrl-Z would stop only this process, and leave the program running unwatched.
   process.on('SIGTSTP', () => undefined);

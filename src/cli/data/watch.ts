@@ -16,6 +16,7 @@ import { print, valuesAsJson, withClient, withConnection } from './data.ts';
 import type { ConnectionFlags } from './data.ts';
 import { boundsFrom, rowAsJson, withBounds } from './range.ts';
 import type { BoundFlags } from './range.ts';
+import { onStopSignals } from '../shared/signals.ts';
 
 type WatchFlags = ConnectionFlags &
   BoundFlags & {
@@ -56,7 +57,7 @@ const checkFlags = ({ group, sort, from, to, prefix }: WatchFlags): void => {
 
 const printLines = async (client: Client, key: string, flags: WatchFlags): Promise<void> => {
   const stop = new AbortController();
-  for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => stop.abort());
+  onStopSignals(() => stop.abort());
   const { signal } = stop;
   const options = { r: flags.r, strict: flags.strict, degraded: flags.degraded, signal };
   const linesOf = flags.group === true ? linesOfGroup : linesOfKey;

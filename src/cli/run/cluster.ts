@@ -17,6 +17,7 @@ import type { Seat } from './local-cluster.ts';
 import { siteOfEachNode } from './site-sizes.ts';
 import { statusOf } from '../admin/operator.ts';
 import { printable } from '../shared/terminal.ts';
+import { onStopSignals } from '../shared/signals.ts';
 
 type ClusterFlags = {
   readonly nodes: number;
@@ -117,8 +118,7 @@ const runCluster = async (given: ClusterFlags): Promise<void> => {
     },
   });
   const leave = (): void => cluster.leave();
-  process.on('SIGINT', leave);
-  process.on('SIGTERM', leave);
+  onStopSignals(leave, leave);
   const failure = cluster.failure();
   try {
     const members = await Promise.race([allServe(cluster, flags.nodes), failure]);

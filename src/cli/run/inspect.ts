@@ -8,6 +8,7 @@ import { tokenOf } from '../data/data.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { runBridge } from './stately-bridge.ts';
 import type { Bridge } from './stately-bridge.ts';
+import { onStopSignals } from '../shared/signals.ts';
 
 type Flags = {
   readonly port: number;
@@ -65,8 +66,7 @@ const inspect = async (file: string | undefined, flags: Flags): Promise<void> =>
     throw usage('--admin, --sample and --token-file go with --stately, not with a file');
   }
   const stopper = new AbortController();
-  process.once('SIGINT', () => stopper.abort());
-  process.once('SIGTERM', () => stopper.abort());
+  onStopSignals(() => stopper.abort());
   if (stately === undefined) await replay(file!, flags.port, stopper.signal);
   else await runBridge(bridgeOf(stately, flags), stopper.signal);
   if (process.connected) process.disconnect();

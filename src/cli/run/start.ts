@@ -14,6 +14,7 @@ import type { ClusterMessage } from './local-cluster.ts';
 import { tuneCollector } from './node-flags.ts';
 import { parsePrefixDefaults } from '../../node/requests/coordinator/prefix-defaults.ts';
 import { asUsage, settingsOf, withSettings } from '../shared/settings.ts';
+import { onStopSignals } from '../shared/signals.ts';
 
 export const addStartCommand = (program: Command): void => {
   withSettings(program.command('start'))
@@ -153,20 +154,14 @@ const checkOwnEntry = (
 /** The first signal drains, the second quits; a vanished parent (coterie cluster) drains too. */
 const untilSignal = (node: RunningNode): Promise<void> =>
   new Promise((resolve) => {
-    let signals = 0;
     const leave = (): void => {
-      signals += 1;
-      if (signals > 1) return void quit(node, 1);
       void node.stop().then(() => {
         if (process.connected) process.disconnect();
         resolve();
       });
     };
-    process.on('SIGINT', leave);
-    process.on('SIGTERM', leave);
-    process.on('disconnect', () => {
-      if (signals === 0) leave();
-    });
+    onStopSignals(leave, () => void quit(node, 1));
+    process.on('disconnect', leave);
   });
 
 /** A bad file must not end a running node. */
