@@ -34,8 +34,8 @@ export type TcpListener = {
   renewTls(tls: TlsMaterial): void;
   /** Open connections go on. */
   stopAccepting(): void;
-  /** Resolves when all connections are gone. Those that take long are cut. */
-  close(): Promise<void>;
+  /** Resolves when all connections are gone. Those that take over `withinMs` are cut. */
+  close(withinMs: number): Promise<void>;
 };
 
 /** Connections beyond the limit that are told so. Further ones are dropped without a word. */
@@ -44,7 +44,7 @@ const REFUSED_MAX = 16;
 const COPIED_BYTES = 256;
 /** The memory of a slow client's replies is freed in steps of about this size. */
 const BATCH_BYTES = 1024 * 1024;
-/** Time for all connections to close when the node stops. */
+/** The least time for all connections to close when the node stops. */
 const LEAVE_TIMEOUT_MS = 500;
 
 /** Rejects with the system's error if it cannot listen there. */
@@ -74,9 +74,10 @@ export const openTcpListener = async (options: TcpListenerOptions): Promise<TcpL
     place,
     renewTls: (tls) => renewServer(server, tls),
     stopAccepting,
-    close: async () => {
+    close: async (withinMs) => {
       stopAccepting();
-      const cut = setTimeout(() => sockets.forEach((each) => each.destroy()), LEAVE_TIMEOUT_MS);
+      const ms = Math.max(withinMs, LEAVE_TIMEOUT_MS);
+      const cut = setTimeout(() => sockets.forEach((each) => each.destroy()), ms);
       await closed;
       clearTimeout(cut);
     },

@@ -74,6 +74,7 @@ export class Node {
   /** Its state before a removal, which the history may still undo. */
   #asMember: 'joining' | 'serving' = 'joining';
   #wasSiteGone = false;
+  #isToldToStop = false;
   #onStopped: (() => void) | undefined;
 
   /** Throws Error if the storage belongs to another node id. */
@@ -96,6 +97,7 @@ export class Node {
         outlived: (announcement) => this.#outlived(announcement),
         events: this.#capabilities.events,
         state: () => this.#state,
+        shownState: () => this.state,
         isSilent: () => this.#departure.isSilent,
         status: () => this.status(),
         commands: () => this.#capabilities.commands,
@@ -124,8 +126,9 @@ export class Node {
     parts.watch?.supervises(this.#supervisor);
   }
 
+  /** To the outside it is draining already while it serves the last commands of its Redis port. */
   get state(): NodeState {
-    return this.#state;
+    return this.#isToldToStop && this.#state === 'serving' ? 'draining' : this.#state;
   }
 
   /** How many more members it must meet, since its start, to have a default write quorum. */
@@ -141,7 +144,7 @@ export class Node {
   get takesOperations(): boolean {
     const { defaultW, defaultDw } = this.#parts.config;
     const { ring, features } = this.#components;
-    if (this.#state !== 'serving' || siteRefusal(ring) !== undefined) return false;
+    if (this.state !== 'serving' || siteRefusal(ring) !== undefined) return false;
     // Fallbacks count towards a write, so every partition has the same nodes in reach.
     const partition = partitionId(0);
     const wanted = Math.min(Math.max(defaultW, defaultDw), ring.ownersIn(partition).length);
@@ -322,7 +325,7 @@ export class Node {
       this.#state = this.#asMember = 'serving';
       this.#parts.trace.log('info', 'node.serving', { cluster: this.#components.map.cluster });
     },
-    drain: () => this.#drain(),
+    drain: () => this.#beginStop(),
     stopped: () => this.#finish(),
     failed: (actor, error) => this.#fail(`the actor ${actor} crashed too often: ${String(error)}`),
     crashed: (actor, error) =>
@@ -406,7 +409,10 @@ export class Node {
     return {
       actors: { housekeeping: { ports, intervalMs: config.gossipIntervalMs } },
       commands,
+      // This comes after the hand-over of its keys, which slow clients must not delay.
+      drain: (done) => this.clientPort.close(done),
       on: {
+        stopped: () => this.clientPort.cancelWait(),
         housekeeping: () => {
           if (this.#state !== 'draining' && this.#state !== 'stopped') this.#departure.step();
         },
@@ -414,7 +420,15 @@ export class Node {
     };
   }
 
+  /** RULES D6. */
+  #beginStop(): void {
+    this.#isToldToStop = true;
+    this.clientPort.announceGoingAway();
+    this.#capabilities.drain(() => this.#drain(), 'beforeDrain');
+  }
+
   #drain(): void {
+    if (this.#state === 'stopped') return;
     this.#state = 'draining';
     this.#capabilities.events.stopping();
     const { nursery, store } = this.#components;
@@ -427,8 +441,11 @@ export class Node {
     // After a failed commit nothing more is written: later changes may build on what was lost.
     const hasFailed = this.#state === 'stopped';
     const { clock, links, storage } = this.#parts;
+    const wasStopping = hasFailed || this.#state === 'draining';
     this.#state = 'stopped';
+    if (!wasStopping) this.#capabilities.events.stopping();
     this.#components.nursery.stop();
+    this.#capabilities.events.stopped();
     this.#components.turns.stop();
     this.#components.admission.close();
     this.#components.peers.close();
@@ -484,6 +501,7 @@ export class Node {
     this.#components.peers.close();
     this.#parts.links.close(() => undefined);
     this.#capabilities.events.stopping();
+    this.#capabilities.events.stopped();
     this.#parts.failed(reason, end);
   }
 

@@ -20,7 +20,7 @@ import { changesData } from './commands/table.ts';
 import { replyBytesMaxOf } from './reply-bounds.ts';
 import { ReplyRoom } from './reply-room.ts';
 import { hasLargeReply, isWrite, sumOf } from './requests/command-costs.ts';
-import { UNKNOWN, WAITED_TOO_LONG, errorOf, failureOf } from './requests/failures.ts';
+import { STOPPED, UNKNOWN, WAITED_TOO_LONG, errorOf, failureOf } from './requests/failures.ts';
 import { COMMANDS_PER_REQUEST, KeyQueues } from './requests/key-queues.ts';
 import { copyOf, sizeOf } from './resp/reply-writer.ts';
 import type { Protocol, ReplyWriter } from './resp/reply-writer.ts';
@@ -40,6 +40,8 @@ type Slot = {
   readonly beganMs: number;
   readonly isSubscribing: boolean;
   readonly writesKeys: boolean;
+  /** Whether it changes nothing, so that it can be refused even after it has begun. */
+  readonly isRead: boolean;
   /** A reply of one value at most has none. */
   readonly room: ReplyRoom | undefined;
   /** The command's plan, while it waits to run. */
@@ -136,6 +138,7 @@ export class Pipeline {
       beganMs: this.#parts.clock.monotonicMs(),
       isSubscribing: plan.type === 'subscribing',
       writesKeys,
+      isRead: isRead && (plan.type === 'keys' || !changesData(plan)),
       room: bytesMax === undefined ? undefined : new ReplyRoom(this.#flow, bytesMax, isRead),
       plan,
       batch: undefined,
@@ -164,6 +167,15 @@ export class Pipeline {
   /** Sends the operations of the plans that have begun. Until then they can still be joined. */
   start(): void {
     this.#queues.start();
+  }
+
+  /** Gives every command that lacks a result an error, and lets no reply wait for its reader. */
+  abort(): void {
+    this.#queues.refuseUnsent(STOPPED.refused);
+    for (let slot = this.#slots.first; slot !== undefined; slot = slot.after) {
+      this.#fill(slot, slot.run === 0 || slot.isRead ? STOPPED.refused : STOPPED.unknown);
+      slot.isPaced = false;
+    }
   }
 
   /** Writes the replies that are next in order, or drops them if there is no writer. */

@@ -7,7 +7,6 @@
  */
 import type { ScriptEngine } from '../core/datatypes/commands/scripts.ts';
 import { positionOf } from '../core/ring/position.ts';
-import type { Capability } from '../node/runtime/capability/capability.ts';
 import type { Admit } from '../node/clients/client-api/client-access.ts';
 import type { Config } from '../node/runtime/config/config.ts';
 import type { NodeParts } from '../node/compose/node-parts.ts';
@@ -23,6 +22,7 @@ import type { NodeFacts } from './commands/plan.ts';
 import { ScriptCache } from './commands/script-cache.ts';
 import { Statistics } from './commands/statistics.ts';
 import { PORT_COMMANDS } from './commands/table.ts';
+import { PortStop } from './port-stop.ts';
 import { NodeRequests } from './requests/node-requests.ts';
 import { CUT_REASONS, Session } from './session.ts';
 import type { CutReason, SessionHost } from './session.ts';
@@ -66,6 +66,8 @@ export const factsOf = (
 });
 
 export class RedisPort {
+  /** Add it to the node's capabilities. */
+  readonly stop: PortStop;
   readonly #host: SessionHost;
   readonly #open = new Set<Session>();
   /** Sessions that may still have something to run or to write, open or not. */
@@ -73,14 +75,13 @@ export class RedisPort {
   readonly #errors = new Map([...ERROR_PREFIXES.split(' '), 'other'].map((name) => [name, 0]));
   readonly #cuts = new Map<CutReason, number>(CUT_REASONS.map((reason) => [reason, 0]));
   readonly #statistics = new Statistics(PORT_COMMANDS.keys());
-  #isStopping = false;
-  #drained: (() => void) | undefined;
 
   constructor(parts: RedisPortParts) {
     const { clock, trace } = parts;
     const { budget, stages, stalls, turns } = parts.node;
     const startedMs = clock.monotonicMs();
     const limited = rateLimited(1, clock);
+    this.stop = new PortStop(parts, this.#unfinished);
     this.#host = {
       ...parts,
       requests: new NodeRequests({ ...parts, stages, stalls }),
@@ -107,7 +108,7 @@ export class RedisPort {
       },
       finished: (session) => {
         this.#unfinished.delete(session);
-        this.#tellIfDrained();
+        this.stop.sessionFinished();
       },
       closed: (session) => void this.#open.delete(session),
     };
@@ -121,7 +122,7 @@ export class RedisPort {
     const session = new Session(stream, ++this.#statistics.accepted, this.#host);
     this.#open.add(session);
     this.#unfinished.add(session);
-    if (this.#isStopping) session.quit();
+    if (this.stop.isRefusing) session.quit();
     return session;
   }
 
@@ -129,18 +130,6 @@ export class RedisPort {
   review(): void {
     for (const session of this.#unfinished) session.review();
   }
-
-  /** Takes no more commands. Each connection is closed once those that it has taken are answered. */
-  stop(): void {
-    this.#isStopping = true;
-    for (const session of this.#unfinished) session.quit();
-  }
-
-  /** Calls `done` when all replies are written, after `stop`. */
-  readonly drain: NonNullable<Capability['drain']> = (done) => {
-    this.#drained = done;
-    this.#tellIfDrained();
-  };
 
   metrics(): readonly Metric[] {
     return [
@@ -166,13 +155,6 @@ export class RedisPort {
         [...this.#cuts].map(([reason, value]) => ({ labels: { reason }, value })),
       ),
     ];
-  }
-
-  #tellIfDrained(): void {
-    const done = this.#drained;
-    if (done === undefined || this.#unfinished.size > 0) return;
-    this.#drained = undefined;
-    done();
   }
 }
 

@@ -81,6 +81,8 @@ export class Session implements ByteStreamEvents, RedisConnection {
   /** The command that was parsed last, and the origin of the input that the parser has. */
   #command: Command = { name: '', bytes: 0, plan: undefined };
   #origin: Origin;
+  /** Counts of pieces of input. `last` is the piece after which a stop ends the input. */
+  readonly #pieces = { received: 0, taken: 0, whenIdle: -1, last: Infinity };
 
   constructor(stream: ByteStream, id: number, server: SessionHost) {
     this.server = server;
@@ -118,6 +120,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   received(bytes: Uint8Array): void {
     if (!this.#takesCommands) return;
     this.server.statistics.inputBytes += bytes.length;
+    this.#pieces.received += 1;
     this.#flow.queue(bytes);
   }
 
@@ -156,6 +159,30 @@ export class Session implements ByteStreamEvents, RedisConnection {
   quitAfterInput(): void {
     if (this.#state === 'serving') this.#state = 'last input';
     this.#flow.advanceSoon();
+  }
+
+  /** Returns whether the connection has been idle, between two commands, since the last call. */
+  hasPaused(): boolean {
+    const { received, whenIdle } = this.#pieces;
+    const isIdle = this.isIdle && this.#isUsedUp && this.#parser.heldBytes === 0;
+    this.#pieces.whenIdle = isIdle && this.#flow.isReading ? received : -1;
+    return received === whenIdle;
+  }
+
+  /** Runs what has been received, and beyond that only the rest of an open transaction (RULES D6). */
+  endInput(): void {
+    this.#pieces.last = Math.min(this.#pieces.last, this.#pieces.received);
+    this.#flow.advanceSoon();
+  }
+
+  /** The node has stopped. Each open command gets an error, or its client would send it again. */
+  abort(): void {
+    this.quit();
+    this.#flow.guard(() => {
+      this.#pipeline.abort();
+      // No further turn will come, so this goes on beyond the budget of this one.
+      while (!this.isIdle && this.subscriptions.finishMessage()) this.#answer();
+    });
   }
 
   /** Closes at once, without the replies that are due. */
@@ -209,6 +236,12 @@ export class Session implements ByteStreamEvents, RedisConnection {
     return !this.#parser.hasInput && (this.#flow.nextInput ?? this.#command.plan) === undefined;
   }
 
+  get #isAtEndOfInput(): boolean {
+    const { taken, last } = this.#pieces;
+    const isPast = taken > last || (taken === last && !this.#parser.hasInput);
+    return isPast && (this.transaction ?? this.#command.plan) === undefined;
+  }
+
   get demand(): Demand {
     const { mayStart, hasLittleInput, isBehind } = this.#flow;
     if (!this.#takesCommands || (mayStart && hasLittleInput)) return 'more';
@@ -235,7 +268,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
     while (this.#takesCommands && pipeline.hasRoom && flow.mayStart && !flow.awaitsTurn) {
       const command = this.#command;
       const { plan } = command;
-      if (flow.isLost && flow.waits.hasExpired) this.quit();
+      if ((flow.isLost && flow.waits.hasExpired) || this.#isAtEndOfInput) this.quit();
       else if (plan === undefined) {
         if (!this.#parse()) break;
       } else if (isSliced(plan)) {
@@ -288,6 +321,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
     if (!parser.hasInput) {
       const input = this.#flow.take();
       if (input === undefined) return false;
+      this.#pieces.taken += 1;
       parser.push(input.bytes);
       this.#origin = { arrival: input.arrival, mark: input.mark };
     }

@@ -67,16 +67,18 @@ export const openRedis = async (
     crowded: (how) => incidents?.add(how),
   });
   const url = `${tls === undefined ? 'redis' : 'rediss'}://${listener.place}`;
-  const stop = (): void => {
-    listener.stopAccepting();
-    port.stop();
-  };
+  let stopByMs = 0;
   node.extend({
     status: () => ({ redis: { url, connections: port.connections } }),
     metrics: () => port.metrics(),
-    on: { stopping: stop, housekeeping: () => port.review() },
-    drain: port.drain,
+    on: { stopping: listener.stopAccepting, housekeeping: () => port.review() },
+    beforeDrain: (done) => {
+      stopByMs = clock.monotonicMs() + config.drainTimeoutMs;
+      listener.stopAccepting();
+      done();
+    },
   });
+  node.extend(port.stop);
   if (!isGuarded(address, admit)) trace.log('warn', 'security.open', { door: OPEN_DOOR });
   trace.log('info', 'redis.listening', { url });
   return {
@@ -85,9 +87,6 @@ export const openRedis = async (
       if (renewed !== undefined) listener.renewTls(renewed);
       port.review();
     },
-    close: () => {
-      stop();
-      return listener.close();
-    },
+    close: () => listener.close(stopByMs - clock.monotonicMs()),
   };
 };

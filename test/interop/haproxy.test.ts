@@ -10,11 +10,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
+import { connect } from '../../src/client/index.ts';
+import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
 import { CA, N1_CERT, N1_KEY } from '../live/certificates.ts';
 import { cli } from '../live/harness.ts';
+import { respClient } from '../redis/resp-client.ts';
 import { suite } from '../suite.ts';
+import { startLoad } from '../upgrade/workloads.ts';
 
 const haproxy = suite('behind HAProxy');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-haproxy-'));
@@ -117,5 +121,102 @@ for (const [name, config, flags, clientOptions] of [
     await serves();
   });
 }
+
+/** Three nodes behind the manual's configuration, which keep their addresses when they restart. */
+const startDeployment = async () => {
+  const [port, ...ports] = await freePorts(7);
+  const ids = ['a', 'b', 'c'];
+  const urls = ids.map((_, at) => `ws://127.0.0.1:${ports[at]}`);
+  const redisAt = (id) => `127.0.0.1:${ports[3 + ids.indexOf(id)]}`;
+  const start = (id, at) =>
+    startNode('deploy', id, [
+      ...'--bootstrap=a,b,c --default-w=2 --default-r=2 --strong=lock:'.split(' '),
+      '--request-timeout-ms=30000',
+      `--listen=${urls[at].slice(5)}`,
+      `--redis=${redisAt(id)}`,
+      ...urls.map((url) => `--seed=${url}`),
+    ]);
+  const nodes = await Promise.all(ids.map(start));
+  const untilSafe = async (at) => {
+    const flags = ['--wait', '2m', '--token-file', file('token', token)];
+    const { code, stderr } = await cli(['status', ...flags], urls[at]);
+    assert.equal(code, 0, stderr);
+  };
+  await untilSafe(0);
+  startHaproxy(
+    plain
+      .replace('bind :6379', `bind 127.0.0.1:${port}`)
+      .replaceAll(/(\w)\.example:6379/g, (_, id) => redisAt(id)),
+  );
+  /** As Django does, this client sends nothing again. */
+  const incrementOnce = async () => {
+    using redis = respClient(`redis://127.0.0.1:${port}`);
+    await redis.call(['AUTH', token]);
+    return await redis.call('INCR once');
+  };
+  await eventually('HAProxy serves', async () => (await incrementOnce()).startsWith(':'));
+  const restart = async (at, meanwhile) => {
+    await untilSafe(at);
+    assert.equal(await nodes[at].end(), 0);
+    await meanwhile();
+    nodes[at] = await start(ids[at], at);
+  };
+  return { urls, port, restart, untilSafe, incrementOnce };
+};
+
+haproxy('two deploys fail no request, and none counts twice', async () => {
+  const { urls, port, restart, untilSafe, incrementOnce } = await startDeployment();
+  await using db = connect(urls, { token, timeoutMs: 30_000 });
+  const ioredis = () => {
+    const redis = new Redis(port, '127.0.0.1', { password: token }).on('error', () => undefined);
+    ends.push(() => redis.disconnect());
+    return redis;
+  };
+  const pipelined = (kind, redis, key) => async () => {
+    const replies = await redis[kind]().incr(key).set(`${key}:other`, 'v').get(key).exec();
+    const count = replies[0][1];
+    assert.deepEqual(replies.flat(), [null, count, null, 'OK', null, `${count}`]);
+    return count;
+  };
+  // Each step adds one to a count of its own, and returns that.
+  const steps = [...'xyz'].flatMap((key) => {
+    const redis = ioredis();
+    return [
+      () => db.increment(`own:${key}`),
+      () => redis.incr(`single:${key}`),
+      pipelined(key === 'z' ? 'multi' : 'pipeline', ioredis(), `pipelined:${key}`),
+    ];
+  });
+  steps.push(async () => {
+    await using _ = await db.lease('lock:turn', { ttlMs: 60_000 });
+    const read = await db.get('plain');
+    const count = Number(read.text() ?? 0) + 1;
+    await db.put('plain', `${count}`, { context: read.context });
+    await db.set('string', `${count}`);
+    return Number((await db.get('string')).text());
+  });
+  await using held = await db.lease('lock:held', { ttlMs: 20_000 });
+  const workloadOf = (step) => ({ step: async (count) => assert.equal(await step(), count) });
+  const load = startLoad(steps.map(workloadOf), 40);
+  const whileDown = async () => {
+    const replies = await Promise.all(Array.from({ length: 30 }, incrementOnce));
+    for (const reply of replies) assert.match(reply, /^:/);
+    await load.advanced();
+  };
+  try {
+    for (const at of [0, 1, 2, 0, 1, 2]) await restart(at, whileDown);
+    await untilSafe(0);
+    await load.advanced();
+  } finally {
+    await load.stop();
+  }
+  assert.equal(held.signal.aborted, false);
+  assert.equal(await incrementOnce(), `:${2 + 6 * 30}`);
+});
+
+haproxy('it cuts no connection of a node that may still be draining', () => {
+  const [, seconds, fall] = /inter (\d+)s fall (\d+)/.exec(plain);
+  assert.ok((fall - 1) * seconds * 1000 > DEFAULT_CONFIG.drainTimeoutMs);
+});
 
 haproxy.run();

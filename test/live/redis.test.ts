@@ -435,7 +435,7 @@ redis(
     await cluster.nodes[3].stop();
     const replies = await Promise.all(pending);
     assert.deepEqual(
-      replies.filter((it) => !/^(?::|-REFUSED|closed)/.test(it)),
+      replies.filter((it) => !/^(?::|closed)/.test(it)),
       [],
     );
     const acknowledged = replies.filter((reply) => reply.startsWith(':'));

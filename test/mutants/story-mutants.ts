@@ -519,6 +519,22 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/clients/client-api/client-handler', 'stages.flushOperations();', ';']],
     story: ['test/sim/stage-stories', 'in the order in which they came'],
   },
+  // Seeds take a refusal, or a command without a reply, for a legal outcome.
+  {
+    name: 'a node that refuses before its Redis port has run what it took (D6)',
+    changes: [['src/redis/port-stop', 'ms >= servingMs ||', 'true ||']],
+    story: ['test/live/deploy', 'run whole'],
+  },
+  {
+    name: 'a stop that closes before its clients have heard of it (D6)',
+    changes: [['src/node/node', 'this.clientPort.close(done)', 'done()']],
+    story: ['test/live/deploy', 'crosses the stop'],
+  },
+  {
+    name: 'a stop that destroys replies on their way (D6)',
+    changes: [['src/adapters/tcp-listener', 'Math.max(withinMs,', 'Math.max(0,']],
+    story: ['test/live/deploy', 'reads late'],
+  },
   // A command that is dropped with its connection has an unknown outcome.
   {
     name: 'a close that overtakes the last input (A24)',

@@ -46,8 +46,8 @@ for (const [step, object, method, outcome, broken = crash] of [
     const other = connect();
     let isDrained = false;
     other.send('PING');
-    port.stop();
-    port.drain(() => (isDrained = true));
+    port.stop.on.stopping();
+    port.stop.drain(() => (isDrained = true));
     time.advance(1);
     assert.deepEqual([other.heard(), isDrained], [['+PONG'], true]);
   });

@@ -549,8 +549,8 @@ redis('a stopping port answers the commands that it has taken, and takes no more
   const idle = connect();
   let isDrained = false;
   client.send('INCR a');
-  port.stop();
-  port.drain(() => (isDrained = true));
+  port.stop.on.stopping();
+  port.stop.drain(() => (isDrained = true));
   client.send('INCR b');
   assert.deepEqual([idle.state, client.state, isDrained], ['ended', 'open', false]);
   asked[0].answer(1n);

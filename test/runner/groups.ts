@@ -43,6 +43,7 @@ const LONG: readonly string[] = [
   'live/command',
   'live/coordination',
   'live/damaged-files',
+  'live/deploy',
   'live/doc-programs',
   'live/embedded',
   'live/everyday-commands',

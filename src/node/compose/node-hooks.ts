@@ -7,7 +7,7 @@ import type { MessageHandler, NodeBasics } from '../runtime/capability/capabilit
 /** What only the node itself can do or tell. */
 export type NodeHooks = Pick<
   NodeBasics,
-  'tell' | 'events' | 'state' | 'isSilent' | 'status' | 'commands'
+  'tell' | 'events' | 'state' | 'shownState' | 'isSilent' | 'status' | 'commands'
 > & {
   readonly ringChanged: () => void;
   /** Called with the new announcement when peers know a higher incarnation than the stored one. */

@@ -33,6 +33,14 @@ export const WAITED_TOO_LONG: ErrorResult = errorOf(
   'REFUSED nothing was changed (OVERLOADED: this connection has waited too long for other clients, and is closed)',
 );
 
+/** The errors of the commands that are open when their node stops (D6). */
+export const STOPPED = {
+  refused: errorOf('REFUSED nothing was changed (GOING_AWAY: this node has stopped)'),
+  unknown: errorOf(
+    `${UNKNOWN} the write may or may not have been applied (GOING_AWAY: this node has stopped)`,
+  ),
+} as const;
+
 /** The error of a write to several keys, if some of them may have been changed before `cause`. */
 export const partlyApplied = (cause: ErrorResult): ErrorResult =>
   cause.text.startsWith(UNKNOWN)

@@ -129,6 +129,18 @@ export class KeyQueues {
     if (this.#ready.length > 0) this.#flow.inStage('route', this.#sendReady);
   }
 
+  /** Answers all commands that have not gone to the node with `error`. */
+  refuseUnsent(error: Result): void {
+    this.#ready.length = 0;
+    for (const { entries } of this.#queues.values()) {
+      for (const entry of entries.splice(0))
+        this.#answer(
+          entry,
+          entry.commands.map(() => error),
+        );
+    }
+  }
+
   /** The keys that are left go on at the next answer, since the connection has a request under way. */
   readonly #sendReady = (): void => {
     const ready = this.#ready;

@@ -131,7 +131,7 @@ export const portAt = (
     engine: undefined,
     sha1: notSimulated,
   });
-  node!.extend({ on: { stopping: () => port.stop() }, drain: port.drain });
+  node!.extend(port.stop);
   return port;
 };
 

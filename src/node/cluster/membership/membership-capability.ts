@@ -17,7 +17,10 @@ import { membershipMetrics, membershipNotes, membershipStatus } from './membersh
 import { ReturnWindows } from './return-windows.ts';
 
 type Dependencies = Omit<MembershipParts, 'issue'> &
-  Pick<NodeBasics, 'config' | 'clock' | 'trace' | 'meters' | 'tell' | 'state' | 'status'> & {
+  Pick<
+    NodeBasics,
+    'config' | 'clock' | 'trace' | 'meters' | 'tell' | 'state' | 'shownState' | 'status'
+  > & {
     readonly clocks: PeerClocks;
     readonly storage: Storage;
     readonly place?: Place | undefined;

@@ -16,7 +16,7 @@ import type { ClusterMap } from './cluster-map.ts';
 import { joinCommand } from './join-command.ts';
 import type { Place } from './join-command.ts';
 
-type Sources = Pick<NodeBasics, 'self' | 'state'> & {
+type Sources = Pick<NodeBasics, 'self' | 'shownState'> & {
   readonly map: ClusterMap;
   readonly ring: RingView;
   readonly store: Pick<RecordStore, 'hints'>;
@@ -25,13 +25,13 @@ type Sources = Pick<NodeBasics, 'self' | 'state'> & {
 };
 
 export const membershipStatus = (sources: Sources): Partial<Status> => {
-  const { self, state, map, ring, store, features } = sources;
+  const { self, shownState, map, ring, store, features } = sources;
   const { site, n, partitions } = ring.inForce;
   const members = new Map(ring.members().map((member) => [member.id, member]));
   const nodes = ring.nodes().map((id): NodeStatus => {
     const member = members.get(id);
     const health = ring.healthOf(id);
-    const asMember = id === self ? state() : health === 'down' ? 'unknown' : 'serving';
+    const asMember = id === self ? shownState() : health === 'down' ? 'unknown' : 'serving';
     const asOwner = ring.isRemoved(id) ? 'removed' : 'leaving';
     return {
       id,
@@ -95,13 +95,21 @@ const returnNote = (node: NodeId): string =>
   `no deleted key is purged while the removed node ${node} may still return: if its data is lost ` +
   `for good, run \`coterie node remove ${node} --gone\``;
 
-export const membershipMetrics = ({ self, state, ring, features }: Sources): readonly Metric[] => {
+export const membershipMetrics = ({
+  self,
+  shownState,
+  ring,
+  features,
+}: Sources): readonly Metric[] => {
   const { enabled, pending } = features.report();
   return [
     gauge(
       'coterie_state',
       '1 for the state that this node is in, 0 for the others.',
-      NODE_STATES.map((each) => ({ labels: { state: each }, value: Number(each === state()) })),
+      NODE_STATES.map((each) => ({
+        labels: { state: each },
+        value: Number(each === shownState()),
+      })),
     ),
     one(
       'coterie_partitions_owned',

@@ -37,6 +37,7 @@ export class CapabilitySet {
     handOverAsked: this.#emitter('handOverAsked'),
     fellSilent: this.#emitter('fellSilent'),
     stopping: this.#emitter('stopping'),
+    stopped: this.#emitter('stopped'),
   };
 
   /** Handlers and listeners run in the order of these calls. Throws if a name is taken. */
@@ -98,8 +99,8 @@ export class CapabilitySet {
   }
 
   /** Lets each capability finish its work, one after the other, and then calls `done`. */
-  drain(done: () => void): void {
-    const drains = this.#members.flatMap(({ drain }) => drain ?? []);
+  drain(done: () => void, step: 'beforeDrain' | 'drain' = 'drain'): void {
+    const drains = this.#members.flatMap((member) => member[step] ?? []);
     const next = (): void => (drains.shift() ?? done)(next);
     next();
   }

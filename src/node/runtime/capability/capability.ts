@@ -37,6 +37,8 @@ export type Capability = {
   readonly on?: Partial<NodeEvents>;
   /** A node that was told to leave stays until this is true (RULES C8). */
   readonly mayLeave?: () => boolean;
+  /** Work for which a node that was told to stop still takes requests; it calls `done` once. */
+  readonly beforeDrain?: (done: () => void) => void;
   /** Work that a stopping node finishes after its last request; it calls `done` once. */
   readonly drain?: (done: () => void) => void;
 };
@@ -97,8 +99,10 @@ export type NodeEvents = {
   handOverAsked(node: NodeId, done: () => void): void;
   /** The node has given everything away and takes no more requests, since it leaves (RULES C8). */
   fellSilent(): void;
-  /** The node has begun to stop, or has failed. */
+  /** The node refuses requests from now on, since it stops or has failed. */
   stopping(): void;
+  /** The node has drained, run out of time for that, or failed. It answers nothing more. */
+  stopped(): void;
 };
 
 /** `name` is the record's key in storage. */
@@ -128,6 +132,8 @@ export type NodeBasics = {
   /** A number for a batch or a question. No two are alike, in any actor or after a restart. */
   readonly nextNumber: () => number;
   readonly state: () => NodeState;
+  /** The same for operators: it is `draining` already while the node serves its last commands. */
+  readonly shownState: () => NodeState;
   /** Whether the node has left or was removed, and so accepts no records any more (RULES C8). */
   readonly isSilent: () => boolean;
   /** Whether the node is a member and accepts records. */
