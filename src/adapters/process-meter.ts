@@ -2,6 +2,8 @@
  * The meter of a real process. It begins with its first reading. Node's own histogram of the event
  * loop's delay would not do, since each reset drops the gap that is open.
  */
+import { performance } from 'node:perf_hooks';
+import { clearInterval, setInterval } from 'node:timers';
 import type { ProcessMeter } from '../ports/process-meter.ts';
 
 const SAMPLE_MS = 10;
