@@ -11,7 +11,7 @@ import { fingerprintOf, needsPacking } from '../../../core/base/row-keys.ts';
 import type { PreferenceEntry } from '../../../core/quorum/preference.ts';
 import type { WritePlan } from '../../../core/quorum/quorum.ts';
 import { partitionOf } from '../../../core/ring/ring.ts';
-import { digestText, isRemoved } from '../../../core/ring/members.ts';
+import { digestText } from '../../../core/ring/members.ts';
 import type { History, Member } from '../../../core/ring/members.ts';
 import { newcomersOf, nextOwners } from '../../../core/ring/registers.ts';
 import type { NodeFacts, Register } from '../../../core/ring/registers.ts';
@@ -42,6 +42,8 @@ type Lists = {
   nodes?: readonly NodeId[];
   nodesOfSite?: readonly NodeId[];
   isSiteUnfilled?: boolean;
+  leavers?: readonly NodeId[];
+  removed?: ReadonlySet<NodeId>;
   coOwners?: readonly NodeId[];
   moving?: readonly PartitionId[];
   isMoving?: readonly boolean[];
@@ -207,11 +209,11 @@ export class RingView {
 
   /** Nodes on their way out, which may still hold records. */
   leavers(): readonly NodeId[] {
-    return this.#ring.retired.filter((node) => !this.isRemoved(node));
+    return (this.#lists.leavers ??= this.#ring.retired.filter((node) => !this.isRemoved(node)));
   }
 
   isRemoved(node: NodeId): boolean {
-    return this.#ring.removed.length > 0 && isRemoved(this.#ring, node);
+    return (this.#lists.removed ??= new Set(this.#ring.removed.map(({ id }) => id))).has(node);
   }
 
   /** Whether `node` has left by itself, after giving away all it held. */
