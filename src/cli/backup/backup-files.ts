@@ -45,6 +45,7 @@ export async function* readRecordBatches(
   const damaged = (what: string): CommandFailure =>
     new CommandFailure(`${path} is damaged at byte ${offset}: ${what}`, EXIT.refused);
   try {
+    const { size } = await handle.stat().catch(refuse);
     await fill(FILE_HEAD.length);
     const head = held.subarray(0, FILE_HEAD.length);
     if (compareBytes(head, FILE_HEAD) !== 0) throw damaged('not a file of records');
@@ -54,7 +55,8 @@ export async function* readRecordBatches(
       skip(bytes);
       if (rows.length > 0) yield rows;
       if (damage !== undefined) throw damaged(damage);
-      if (await fill(nextBytes)) continue;
+      // A damaged length must not reserve more memory than the file has bytes.
+      if (await fill(Math.min(nextBytes, Math.max(held.length, size - offset) + 1))) continue;
       if (held.length > 0) throw damaged('the file is cut short');
       return;
     }

@@ -15,6 +15,9 @@ import type { RestoreNode } from './restore-nodes.ts';
 /** A released node does not count the rows that met newer writes. */
 type Written = { readonly newer?: number };
 
+/** After the last piece of a record, even a slow node checks and stores it at this rate. */
+const STORED_BYTES_PER_MS = 2000;
+
 const NO_ROWS = new Uint8Array(0);
 
 /** The bytes of `restore.page`; undefined unless the batch is a page. */
@@ -71,8 +74,13 @@ const send = <T>(
   bytes: number,
   command: string,
   args: Readonly<Record<string, unknown>>,
+  workMs = 0,
 ): Promise<T> =>
-  window.send(bytes, (timeoutMs) => client.admin(command, args, { timeoutMs }) as Promise<T>);
+  window.send(
+    bytes,
+    (timeoutMs) => client.admin(command, args, { timeoutMs }) as Promise<T>,
+    workMs,
+  );
 
 const sendPage = (node: RestoreNode, partition: number, rows: Uint8Array): Promise<PageTaken> =>
   send<PageTaken>(node, rows.length, 'restore.page', { form: PAGE_FORM, partition, rows });
@@ -87,6 +95,7 @@ const sendInParts = async (node: RestoreNode, { key, record }: BackupRow): Promi
       bytes.length,
       'restore.part',
       args,
+      at + bytes.length < record.length ? 0 : Math.ceil(record.length / STORED_BYTES_PER_MS),
     );
     if (answer.have >= record.length) return answer;
     // The node says where to go on: it may have forgotten a piece, or received one twice.

@@ -34,8 +34,15 @@ export class SendWindow {
     return this.#bytes;
   }
 
-  /** Runs `request` once there is room. One that exceeds the window goes alone, and gets more time. */
-  async send<T>(dataBytes: number, request: (timeoutMs: number) => Promise<T>): Promise<T> {
+  /**
+   * Runs `request` once there is room. One that exceeds the window goes alone, and gets more time.
+   * `workMs` is added for what the node has to do besides receiving it.
+   */
+  async send<T>(
+    dataBytes: number,
+    request: (timeoutMs: number) => Promise<T>,
+    workMs = 0,
+  ): Promise<T> {
     const bytes = dataBytes + REQUEST_BYTES;
     await new Promise<void>((admit) => {
       this.#waiting.push({ bytes, admit });
@@ -44,7 +51,7 @@ export class SendWindow {
     const extraMs = Math.ceil(Math.max(0, bytes - this.#bytes) / SLOWEST_BYTES_PER_MS);
     const [sentAtMs, deliveredBefore] = [this.#clock.monotonicMs(), this.#delivered];
     try {
-      const answer = await request(Math.min(TIMEOUT_MS_MAX, this.timeoutMs + extraMs));
+      const answer = await request(Math.min(TIMEOUT_MS_MAX, this.timeoutMs + extraMs + workMs));
       this.#delivered += bytes;
       this.#resize(bytes, this.#delivered - deliveredBefore, this.#clock.monotonicMs() - sentAtMs);
       return answer;

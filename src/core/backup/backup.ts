@@ -12,7 +12,7 @@
  */
 import { uint32At } from '../base/bytes.ts';
 import { FEATURES, isFeatureName, unsupported } from '../ring/features.ts';
-import { byteString, keyOfBytes } from '../base/ids.ts';
+import { byteString, keyOfBytes, showKey } from '../base/ids.ts';
 import type { Key } from '../base/ids.ts';
 import { unescapeKey } from '../base/key-text.ts';
 import { isPackedKey, packedKey, taggedLength, unpackedKey, untagged } from '../base/row-keys.ts';
@@ -73,13 +73,15 @@ export type BackupManifest = {
 export const fileNameOf = (partition: number): string =>
   `p${String(partition).padStart(5, '0')}.records`;
 
-/** The entries of `rows`, one after another. */
+/** The entries of `rows`, one after another. Throws RangeError if one is too long to be read back. */
 export const encodeEntries = (
   rows: readonly BackupRow[],
   crc32: (bytes: Uint8Array) => number,
 ): Uint8Array => {
   const bytesOf = ({ key, record }: BackupRow): number =>
     2 + untagged(taggedLength(key)).length + record.length + CHECKSUM_BYTES;
+  const long = rows.find((row) => bytesOf(row) > ENTRY_BYTES_MAX);
+  if (long) throw new RangeError(`${showKey(long.key)} takes over 2 GiB, which no backup can hold`);
   const entries = new Uint8Array(rows.reduce((sum, row) => sum + LENGTH_BYTES + bytesOf(row), 0));
   const numbers = new DataView(entries.buffer);
   let at = 0;
@@ -100,8 +102,8 @@ export const encodeEntries = (
 /** Each entry begins with its length, in this many bytes. */
 export const LENGTH_BYTES = 4;
 const CHECKSUM_BYTES = 4;
-/** No entry is longer; a larger length is damage. */
-export const ENTRY_BYTES_MAX = 256 * 1024 * 1024;
+/** Node.js reads and hashes less than 2 GiB at once, so no release has written a longer entry. */
+export const ENTRY_BYTES_MAX: number = 2 ** 31 - 1 - LENGTH_BYTES;
 
 /** Decodes what follows the length; if it is damaged, returns the reason in words. */
 export const decodeEntry = (
