@@ -254,7 +254,7 @@ groups:
           severity: ticket
         annotations:
           summary: 'reaping is blocked, and the dead keys on {{ $labels.node }} grow by {{ $value | humanize }} an hour'
-          description: 'coterie status names the node that reaping waits for. Bring it back, on an empty disk if need be, or run coterie node remove --gone, also if it was removed or replaced before. Without --gone, a removal blocks reaping for removedReturnMs, seven days by default.'
+          description: 'coterie status names the node that reaping waits for. Bring it back, on an empty disk if need be, or run coterie node remove --gone, also if it was removed or replaced before. Without --gone, a removal blocks reaping for removedReturnMs, seven days by default. If the status says that restarts prevent purging, pause them.'
       - alert: CoterieNotCompared
         expr: max by (node, peer) (coterie_exchange_equal_age_seconds) > 3600 unless on (node, peer) coterie_peer_up == 0
         for: 10m

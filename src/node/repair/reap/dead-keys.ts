@@ -1,18 +1,23 @@
-/** Tells operators how fast deleted and expired keys pile up while reaping waits for a node (RULES A9). */
+/** Tells operators how fast deleted and expired keys pile up while reaping is blocked (RULES A9). */
 import { ageText } from '../../../core/base/age-text.ts';
+import { counted } from '../../../core/base/counted.ts';
 import type { DeskParts } from '../../requests/background/desk-parts.ts';
 import type { ClusterMap } from '../../cluster/membership/cluster-map.ts';
 import type { ReapReport } from '../../runtime/telemetry/status.ts';
 
 type Dependencies = Pick<DeskParts, 'self' | 'clock' | 'config' | 'ring'> & {
   readonly map: ClusterMap;
-  /** Why the last reap round that this node led came to nothing, if it did. */
+  /** How long the owners must have run before they purge anything. */
+  readonly restMs: number;
+  /** What keeps this node from purging, if anything does. */
   readonly blockedBy: () => string | undefined;
 };
 
 type Count = { readonly keys: number; readonly atMs: number };
 
 const HOUR_MS = 3_600_000;
+
+export const RESTARTS = 'restarts prevent purging';
 
 /** Names the nodes without which no reap round can end, if any are known to be away. */
 export const absenceIn = ({
@@ -58,8 +63,14 @@ export class DeadKeys {
   }
 
   note(): string | false {
-    const { self, config, map } = this.#dependencies;
+    const { self, config, map, restMs } = this.#dependencies;
     const report = this.report();
+    if (this.#reason === RESTARTS && report !== undefined && report.count > 0) {
+      return (
+        `${RESTARTS}, and ${self} holds ${counted(report.count, 'deleted or expired key')}: ` +
+        `let all nodes run for well over ${Math.ceil(restMs / 60_000)} min without a restart`
+      );
+    }
     if (report === undefined || report.perHour <= 0) return false;
     const [returning] = map.mayReturn();
     const remedy =

@@ -32,6 +32,8 @@ const GRACE_MS = 500;
 export class ExpiryService implements ExpiryPorts {
   readonly #dependencies: Dependencies;
   #sweep: Sweep | undefined;
+  /** Each start draws its own, so that no partition is always last when restarts cut sweeps short. */
+  #startsAt: number | undefined;
   #isHurried = false;
   #hurriesFromMs = 0;
   #tookMs = 0;
@@ -63,7 +65,7 @@ export class ExpiryService implements ExpiryPorts {
   }
 
   sweepOn(): ExpiryWork {
-    const { clocks, deadKeys, keys, store } = this.#dependencies;
+    const { clocks, deadKeys, keys, random, store } = this.#dependencies;
     const lastStepMs = this.#stepBegunMs;
     this.#beginStep();
     const sweep = (this.#sweep ??= this.#newSweep());
@@ -72,6 +74,7 @@ export class ExpiryService implements ExpiryPorts {
       const passedMs = clocks.passedMs();
       const outcome = store.sweep.step({
         passedMs,
+        startsAt: (this.#startsAt ??= random.fraction()),
         countsDead: deadKeys.isCounting,
         foundTyped: (key, partition, record) => this.#found(key, partition, record, passedMs),
       });

@@ -6,22 +6,35 @@ import { DeadKeys } from './dead-keys.ts';
 import { ExpiredKeys } from './expired-keys.ts';
 import type { ExpiredKeysDependencies } from './expired-keys.ts';
 import { ExpiryService } from './expiry-service.ts';
+import { OwnerStarts } from './owner-starts.ts';
+import type { OwnerStartsDependencies } from './owner-starts.ts';
 import { ReapService } from './reap-service.ts';
 import { ReapWatch } from './reap-watch.ts';
 
-type Dependencies = ExpiredKeysDependencies & Pick<NodeBasics, 'tell'>;
+type Dependencies = ExpiredKeysDependencies & OwnerStartsDependencies & Pick<NodeBasics, 'tell'>;
 
 export const reap = (dependencies: Dependencies): Capability => {
   const { config, store, tell, state } = dependencies;
+  const restMs = config.replica.retryHorizonMs + config.replica.writtenAtAheadMs;
+  const starts = new OwnerStarts(dependencies, restMs);
   const watch = new ReapWatch({
     ...dependencies,
     store: () => store,
     limits: config.reap,
-    restMs: config.replica.retryHorizonMs + config.replica.writtenAtAheadMs,
+    restMs,
   });
-  const service = new ReapService({ ...dependencies, watch, tell: (event) => tell('reap', event) });
+  const service = new ReapService({
+    ...dependencies,
+    starts,
+    watch,
+    tell: (event) => tell('reap', event),
+  });
   const keys = new ExpiredKeys(dependencies);
-  const deadKeys = new DeadKeys({ ...dependencies, blockedBy: () => service.report().blockedBy });
+  const deadKeys = new DeadKeys({
+    ...dependencies,
+    restMs,
+    blockedBy: () => service.report().blockedBy,
+  });
   const expiry = new ExpiryService({ ...dependencies, keys, deadKeys });
   return {
     actors: {
@@ -51,6 +64,8 @@ export const reap = (dependencies: Dependencies): Capability => {
     on: {
       recordChanged: (key, place) => watch.changed(key, place),
       housekeeping: () => {
+        starts.update();
+        if (watch.needsWalkAfter(starts.scanFromMs)) tell('reap', { type: 'reap.wanted' });
         if (expiry.hurryIfShort()) tell('expiry', { type: 'room.short' });
       },
     },

@@ -16,12 +16,14 @@ import { encodeHashes } from '../../../core/merkle/merkle.ts';
 import type { Reaping } from '../../../wire/peer-messages.ts';
 import type { DeskParts } from '../../requests/background/desk-parts.ts';
 import type { ReapReport } from '../../runtime/telemetry/status.ts';
-import { absenceIn } from './dead-keys.ts';
+import { RESTARTS, absenceIn } from './dead-keys.ts';
+import type { OwnerStarts } from './owner-starts.ts';
 import { PARTITION_OBJECTIONS, ReapMember } from './reap-member.ts';
 import type { ReapMemberDependencies } from './reap-member.ts';
 
 export type ReapDependencies = DeskParts &
   ReapMemberDependencies & {
+    readonly starts: Pick<OwnerStarts, 'blockedForMs'>;
     readonly send: (to: NodeId, message: Reaping) => void;
     readonly tell: (event: ReapEvent) => void;
   };
@@ -47,14 +49,18 @@ export class ReapService implements ReapPorts {
   }
 
   report(): Omit<ReapReport, 'expired' | 'deadKeys'> {
-    const { rounds, watch, clock } = this.#dependencies;
+    const { rounds, starts, watch, clock } = this.#dependencies;
     return {
       round: rounds.current,
       floor: rounds.floor,
       candidates: watch.waiting,
       ...this.#member.totals,
-      blockedBy: this.#blocked?.reason,
-      blockedForMs: this.#blocked === undefined ? 0 : clock.monotonicMs() - this.#blocked.sinceMs,
+      blockedBy:
+        this.#blocked?.reason ?? (starts.blockedForMs === undefined ? undefined : RESTARTS),
+      blockedForMs:
+        this.#blocked === undefined
+          ? (starts.blockedForMs ?? 0)
+          : clock.monotonicMs() - this.#blocked.sinceMs,
     };
   }
 

@@ -45,6 +45,7 @@ export class ReapWatch {
   #young = 0;
   #youngBefore = 0;
   #walk: Walk | undefined;
+  #walkBeganAtMs = -Infinity;
 
   constructor(parts: ReapWatchParts) {
     this.#parts = parts;
@@ -128,6 +129,11 @@ export class ReapWatch {
     return this.#walk !== undefined;
   }
 
+  /** Whether no walk is under way, and the last one began before `atMs`. */
+  needsWalkAfter(atMs: number): boolean {
+    return this.#walk === undefined && this.#walkBeganAtMs < atMs;
+  }
+
   /** Whether a full queue has held the walk up, and has room again. */
   get canRefill(): boolean {
     const { candidatesMax } = this.#parts.limits;
@@ -151,7 +157,8 @@ export class ReapWatch {
 
   #newWalk(): Walk {
     this.#candidates.clear();
-    const { ring, store } = this.#parts;
+    const { clock, ring, store } = this.#parts;
+    this.#walkBeganAtMs = clock.monotonicMs();
     const partitions = ring.owned().filter((each) => ring.leads(each));
     return { rows: store().dueRows(['excess'], partitions) };
   }

@@ -21,13 +21,15 @@ import { DEFAULT_CONFIG } from '../../runtime/config/config.ts';
 import type { Findings } from '../../storage/indexes/audit.ts';
 import type { ScrubReport } from '../../runtime/telemetry/status.ts';
 import type { PeerClocks } from '../../cluster/peers/peer-clocks.ts';
+import { META } from '../../storage/meta/meta-rows.ts';
+import { SavedNumber } from '../../storage/store/saved-number.ts';
 import { nameOfHint } from '../../storage/rows/stored.ts';
 import type { DeskParts } from '../../requests/background/desk-parts.ts';
 
 export type ScrubDependencies = DeskParts & {
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
   readonly random: Random;
-  readonly storage: Pick<Storage, 'pages'>;
+  readonly storage: Pick<Storage, 'get' | 'pages'>;
   readonly trace: Trace;
   readonly tell: (event: ScrubEvent) => void;
 };
@@ -65,13 +67,16 @@ export class ScrubService implements ScrubPorts {
   #roundBeganAtMs = 0;
   #roundEndedAtMs: number | undefined;
   /** All scrub rounds of this process begin here, so that each row's turns are an interval apart. */
-  #firstPartition: PartitionId | undefined;
+  #firstLeaf: number | undefined;
+  /** Where the next start goes on. Both count the leaves of all partitions in a row. */
+  readonly #savedLeaf: SavedNumber;
   #rowsOfLastSlice = 0;
   /** A request for a fast scrub round holds until one has ended, also across a restart. */
   #isHurried = false;
 
   constructor(dependencies: ScrubDependencies) {
     this.#dependencies = dependencies;
+    this.#savedLeaf = new SavedNumber(dependencies, META.scrubbed);
   }
 
   /** Begins a complete scrub round now, as fast as clients allow. */
@@ -173,12 +178,14 @@ export class ScrubService implements ScrubPorts {
     }
     // Rows that crash the actor every time must end the node, so they are tried again first.
     if (this.#failedSlice !== undefined) this.#check(this.#failedSlice);
-    this.#partitionsLeft = partitions;
     this.#roundBeganAtMs = clock.monotonicMs();
-    // A random start gives each partition its turn even if the node restarts within every round.
-    const partition = (this.#firstPartition ??= partitionId(random.integer(partitions)));
-    const cursor = { phase: 'log', hintsAfter: undefined, partition, leaf: 0 } as const;
-    tell({ type: 'round.started', cursor, partitions });
+    this.#firstLeaf ??= this.#savedLeaf.atStart ?? LEAVES * random.integer(partitions);
+    const partition = partitionId(Math.floor(this.#firstLeaf / LEAVES) % partitions);
+    const leaf = this.#firstLeaf % LEAVES;
+    // A scrub round that begins within a partition comes back to it at its end.
+    this.#partitionsLeft = partitions + Number(leaf > 0);
+    const cursor = { phase: 'log', hintsAfter: undefined, partition, leaf } as const;
+    tell({ type: 'round.started', cursor, partitions: this.#partitionsLeft });
   }
 
   checkSlice(cursor: ScrubCursor, partitionsLeft: number): void {
@@ -189,6 +196,9 @@ export class ScrubService implements ScrubPorts {
     this.#rowsOfLastSlice = this.#found.rows - rowsBefore;
     this.#partitionsLeft = next?.partitionsLeft;
     if (next !== undefined) {
+      // A large leaf counts as passed, or one that outlasts every start would hold up all others.
+      const { partition, leaf, isWithinLeaf = false } = next.cursor;
+      this.#savedLeaf.offer(partition * LEAVES + leaf + Number(isWithinLeaf));
       const finished = partitionsLeft - next.partitionsLeft;
       return tell({ type: 'slice.checked', cursor: next.cursor, finished });
     }

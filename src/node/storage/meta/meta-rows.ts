@@ -16,6 +16,8 @@ const MEANINGS = {
   features: 'the cluster features that each peer last announced (announced-features.ts)',
   due: 'with a partition after it: when its leaves need a sweep or a reap round (due-index.ts)',
   swept: 'when the strong rows of each shard need their sweep (sweep-times.ts)',
+  scrubbed: 'the leaf at which the scrub goes on after a restart (scrub-service.ts)',
+  restarts: 'for how long restarts have prevented purging (owner-starts.ts)',
   checksums: 'those of the other rows here, and of the table `members` (checksums.ts)',
 } as const;
 

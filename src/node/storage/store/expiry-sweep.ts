@@ -20,6 +20,8 @@ type SweptStore = Pick<
 export type SweepStep = {
   /** A time that has passed for certain. */
   readonly passedMs: number;
+  /** Where among the partitions a sweep begins, from 0 up to 1. */
+  readonly startsAt: number;
   /** Whether a sweep that begins now also counts the dead keys of each partition that has changed. */
   readonly countsDead: boolean;
   /** Called for each record with a typed sibling that has expired. Returns when to look at it again. */
@@ -84,9 +86,10 @@ export class ExpirySweep {
     return 'rest';
   }
 
-  #newSweep({ passedMs, countsDead }: SweepStep): Sweep {
+  #newSweep({ passedMs, startsAt, countsDead }: SweepStep): Sweep {
     const store = this.#store;
-    const partitions = [...store.partitionsHeld()];
+    const held = [...store.partitionsHeld()];
+    const partitions = [...held.splice(Math.floor(startsAt * held.length)), ...held];
     if (!countsDead) return { rows: store.dueRows(['expiry'], partitions), countsDead };
     const uncounted = partitions.filter((partition) => {
       const reading = this.#readings.get(partition);

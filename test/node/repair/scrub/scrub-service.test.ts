@@ -45,6 +45,7 @@ const node = (damagedHints = []) => {
         config: { ...DEFAULT_CONFIG, scrubPaceMs: PACE_MS },
         admission: { begin: () => undefined, grant: () => PACE_MS },
         ring: { inForce: { partitions: 4, table: [[]] }, nodes: () => [nodeId('b')] },
+        storage: { get: () => undefined },
         replica: { read: () => EMPTY_RECORD },
         store: {
           steps: new ReadSteps({}, { monotonicMs: () => 0 }),
@@ -129,8 +130,11 @@ const roundsOver = (rows, rowsPerSlice, config = {}) => {
     config: { ...DEFAULT_CONFIG, ...config },
     admission: { begin: () => undefined, grant: () => 0 },
     ring: { inForce: { partitions: 1, table: [[]] } },
-    storage: { pages: () => [{ table: 'records', entries: rows }] },
+    storage: { get: () => undefined, pages: () => [{ table: 'records', entries: rows }] },
     store: {
+      refusalOf: () => undefined,
+      whenAllDurable: () => undefined,
+      change: () => undefined,
       steps: new ReadSteps({}, { monotonicMs: () => 0 }),
       audit: { checkLog: () => ({ rows: 0, damaged: 0, done: true }), look, beyond: () => [] },
       hints: { look: () => ({ rows: 0, damaged: [] }) },
