@@ -47,6 +47,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     measures: 'what one heavy request does to the nodes and their other clients',
     run: () => import('./heavy/main.ts'),
   },
+  age: {
+    measures: 'what deploys add to a counter, and commands on keys that are years old',
+    run: () => import('./age/main.ts'),
+  },
   scale: {
     measures: 'restarts with many keys, and hundreds of nodes',
     run: () => import('./scale/main.ts'),

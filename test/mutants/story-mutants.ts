@@ -67,6 +67,52 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/expiry-stories', 'a DEL of an expired copy does not hide'],
   },
+  // Seeds accept any forgotten run once a key is beyond the limit.
+  {
+    name: 'a delete that forgets the newest writers first (T3)',
+    changes: [
+      [
+        'src/core/datatypes/removed-fields',
+        'new Set(this.#writers.keys())',
+        'new Set([...this.#writers.keys()].reverse())',
+      ],
+    ],
+    story: ['test/sim/age-stories', 'a DEL of an old hash beside'],
+  },
+  {
+    name: 'a writer that is as old as its first write (T4)',
+    changes: [['src/core/datatypes/state', 'writers.delete(writer);', '']],
+    story: ['test/core/datatypes/removed-fields', 'as old as its last write'],
+  },
+  // The keys of seeds have few writers.
+  {
+    name: 'work on runs that no turn counts (A19)',
+    changes: [['src/core/base/slices', 'tallied += steps;', '']],
+    story: ['test/sim/age-stories', 'count its runs'],
+  },
+  // The restarts of seeds end, and housekeeping then catches up.
+  {
+    name: 'no scan when the owners have run for the rest time (A9)',
+    changes: [
+      ['src/node/repair/reap/reap-capability', 'watch.needsWalkAfter(starts.scanFromMs)', 'false'],
+    ],
+    story: ['test/sim/age-stories', 'from a restart of one node'],
+  },
+  {
+    name: 'a restart that forgets how long purging has waited (A9)',
+    changes: [['src/node/repair/reap/owner-starts', 'this.#savedWaitMs.atStart ?? 0', '0']],
+    story: ['test/sim/age-stories', 'restarts of all nodes prevent'],
+  },
+  {
+    name: 'a scrub that begins anew after a restart',
+    changes: [['src/node/repair/scrub/scrub-service', 'this.#savedLeaf.atStart ??', '']],
+    story: ['test/sim/age-stories', 'the scrub goes on'],
+  },
+  {
+    name: 'sweeps that always begin at the first partition (A15)',
+    changes: [['src/node/storage/store/expiry-sweep', 'startsAt * held.length', '0']],
+    story: ['test/sim/age-stories', 'sweeps that restarts cut short'],
+  },
   // The seeds of `coterie simulate` restore no backups.
   {
     name: 'a page of a restore that is answered from memory (C13)',
@@ -237,7 +283,9 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // A writer must go on beside the delete.
   {
     name: 'a delete that forgets the runs that it saw (T3)',
-    changes: [['src/core/datatypes/counter', 'removed: longestRuns(seen)', 'removed: []']],
+    changes: [
+      ['src/core/datatypes/counter', 'removed: longestRuns([...removed, ...runs])', 'removed: []'],
+    ],
     story: ['test/sim/operation-stories', 'takes only the increments that it saw'],
   },
   // One side must only add, the other remove last, and no later add may hide the loss.

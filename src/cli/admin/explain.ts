@@ -154,7 +154,7 @@ const explainText = (nodes: readonly OfNode<Explained>[]): string => {
     owners.includes(node) ? (complete ? 'owner' : 'owner, rebuilding') : '-',
     record === null ? 'nothing' : hash,
     record === null ? '-' : siblingsText(record.siblings),
-    String(record?.vector.length ?? 0),
+    String(record === null ? 0 : writersIn(record)),
     hintsFor.join(' ') || '-',
   ]);
   return [
@@ -180,6 +180,10 @@ const explainText = (nodes: readonly OfNode<Explained>[]): string => {
     requestsText(found) + silence(nodes),
   ].join('\n');
 };
+
+/** A typed key keeps all its writers. Of a plain one, and from an older node, the vector tells. */
+const writersIn = ({ siblings, vector }: NonNullable<Explained['record']>): number =>
+  Math.max(0, ...siblings.map(({ writers = 0 }) => writers)) || vector.length;
 
 /** Whom a request would ask in the site of the answering node. */
 const orderTexts = ({ site, preference, newcomers }: Explained): readonly string[] => {

@@ -31,6 +31,11 @@ export class ByteReader {
     return this.#offset;
   }
 
+  /** The number of bytes up to the end. */
+  get left(): number {
+    return this.#end - this.#offset;
+  }
+
   get atEnd(): boolean {
     return this.#offset === this.#end;
   }

@@ -16,6 +16,27 @@ export const AWAIT_BUDGET = 0;
 /** A slice has this many steps, since yielding more often would cost as much as the work. */
 export const SLICE_STEPS: Knob = knob('slices.steps', 32 * ENTRY_STEPS, [1, 300]);
 
+let tallied = 0;
+
+/**
+ * Counts work whose size shows only while it is done, such as that on the runs of a counter. It
+ * ends a slice of `eachOf` early, and `nextSlice` adds it to the cost of its slice.
+ */
+export const tally = (steps: number): void => {
+  tallied += steps;
+};
+
+/** Runs one slice. `cost` gets its steps, yielded and tallied. */
+export const nextSlice = <T>(
+  slices: Slices<T>,
+  cost: { steps: number },
+): IteratorResult<number, T> => {
+  const before = tallied;
+  const next = slices.next();
+  cost.steps += tallied - before + (next.done === true ? 0 : next.value);
+  return next;
+};
+
 /** Runs all slices at once. */
 export const whole = <T>(slices: Slices<T>): T => {
   for (;;) {
@@ -35,11 +56,13 @@ export function* eachOf<T>(
   steps = ENTRY_STEPS,
 ): Slices<void> {
   let [index, done] = [0, 0];
+  let talliedBefore = tallied;
   for (const item of items) {
     visit(item, index++);
-    if ((done += steps) < SLICE_STEPS.value) continue;
+    if ((done += steps) + (tallied - talliedBefore) < SLICE_STEPS.value) continue;
     yield done;
     done = 0;
+    talliedBefore = tallied;
   }
   if (done > 0) yield done;
 }
@@ -62,9 +85,8 @@ export function* settled<T>(outcome: T | Slices<T>): Slices<T> {
 /** Runs `slices`, and adds their steps to `count`. */
 export function* counted<T>(slices: Slices<T>, count: { steps: number }): Slices<T> {
   for (;;) {
-    const next = slices.next();
+    const next = nextSlice(slices, count);
     if (next.done === true) return next.value;
-    count.steps += next.value;
     yield next.value;
   }
 }

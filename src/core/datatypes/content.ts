@@ -109,6 +109,7 @@ export function* contentInSlices(state: State, nowMs: number): Slices<Content> {
     return { type, members: yield* mapped(state.members.keys(), (name) => bytesOfString(name)) };
   }
   if (type === 'map') {
+    if (state.fields instanceof SegmentedMap) yield* state.fields.merge();
     const fields: [Uint8Array, Uint8Array][] = [];
     yield* eachOf(state.fields.entries(), ([name, field]) => {
       if (isLive(field)) fields.push([bytesOfString(name), fieldValueOf(field)!]);

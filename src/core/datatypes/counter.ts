@@ -1,9 +1,15 @@
 /** The increments on top of a string or a field (RULES T3). */
+import { knob } from '../base/knobs.ts';
+import { tally } from '../base/slices.ts';
+import { EncodedCounter, wordsOf } from './encoded-counter.ts';
 import { bytesOfInteger, integerIn } from './integers.ts';
-import { REMOVED_FIELDS_MAX } from './segments/segmented-map.ts';
-import type { SegmentedMap } from './segments/segmented-map.ts';
-import { NO_COUNTER, compareDotted, isSameRun, longestRuns } from './state.ts';
-import type { Counter, Dotted, Field, FieldValue, WriterId } from './state.ts';
+import { firstIndex } from './segments/entries.ts';
+import { NO_COUNTER, RUN_STEPS, hasRuns, isCounting, isSameRun, longestRuns } from './state.ts';
+import type { Counter, Dotted, Field, FieldValue, Run, WriterId } from './state.ts';
+
+/** The sum of more runs than this is kept, so that a pipeline of increments adds them up once. */
+const SUMMED_AGAIN_MAX = knob('counter.summedAgain', 32, [0, 1]);
+const knownIncrements = new WeakMap<Counter, bigint>();
 
 /** What a reader sees. A base that is no integer was written beside the increments, and wins. */
 export const countedValue = (
@@ -16,7 +22,7 @@ export const countedValue = (
 
 /** Undefined if there are no increments, or the base is no integer. */
 export const totalOf = (base: Uint8Array | undefined, counter: Counter): bigint | undefined => {
-  if (counter.runs.length === 0) return undefined;
+  if (!hasRuns(counter)) return undefined;
   const start = base === undefined ? 0n : integerIn(base);
   return start === undefined ? undefined : start + incrementsOf(counter);
 };
@@ -28,50 +34,75 @@ export const baseOf = ({ values }: Field): Uint8Array | undefined => {
   return latest?.value;
 };
 
-export const incrementsOf = ({ runs, removed }: Counter): bigint => {
+export const incrementsOf = (counter: Counter): bigint => {
+  const isEncoded = counter instanceof EncodedCounter;
+  if (!isEncoded && counter.runs.length <= SUMMED_AGAIN_MAX.value) return sumOfRuns(counter);
+  const total =
+    knownIncrements.get(counter) ?? (isEncoded ? counter.increments() : sumOfRuns(counter));
+  knownIncrements.set(counter, total);
+  return total;
+};
+
+const sumOfRuns = ({ runs, removed }: Counter): bigint => {
+  tally(RUN_STEPS * (runs.length + removed.length));
   let total = 0n;
+  let first = 0;
   for (const run of runs) {
-    total += run.sum - (removed.find((seen) => isSameRun(seen, run))?.sum ?? 0n);
+    total += run.sum;
+    while (first < removed.length && removed[first]!.writer < run.writer) first += 1;
+    for (let at = first; at < removed.length && removed[at]!.writer === run.writer; at++) {
+      if (isSameRun(removed[at]!, run)) total -= removed[at]!.sum;
+    }
   }
   return total;
 };
 
+export const incremented = (counter: Counter, by: bigint, dot: Dotted): Counter => {
+  const next = withIncrement(counter, by, dot);
+  const known = knownIncrements.get(counter);
+  if (known !== undefined) knownIncrements.set(next, known + by);
+  return next;
+};
+
 /** A writer that begins a run has ended all its earlier ones, so it forgets how they were removed. */
-export const incremented = ({ runs, removed }: Counter, by: bigint, dot: Dotted): Counter => {
+const withIncrement = (counter: Counter, by: bigint, dot: Dotted): Counter => {
   const { writer, seq } = dot;
-  const own = runs.find((run) => run.writer === writer);
+  if (counter instanceof EncodedCounter) {
+    const words = wordsOf(writer);
+    return counter.with(words, withIncrement(counter.only([words]).decoded, by, dot));
+  }
+  const { runs, removed } = counter;
+  tally(runs.length);
+  const at = placeOf(writer, runs);
+  const own = runs[at]?.writer === writer ? runs[at] : undefined;
   const run = { writer, seq, since: own?.since ?? seq, sum: (own?.sum ?? 0n) + by };
   return {
-    runs: [...runs.filter((other) => other !== own), run].sort(compareDotted),
-    removed: own === undefined ? removed.filter((seen) => seen.writer !== writer) : removed,
+    runs: runs.toSpliced(at, own === undefined ? 0 : 1, run),
+    removed: own === undefined ? without(writer, removed) : removed,
   };
 };
 
+/** The index at which the runs of `writer` begin, or would. */
+const placeOf = (writer: WriterId, runs: readonly Run[]): number =>
+  firstIndex(runs.length, (at) => runs[at]!.writer >= writer);
+
+const without = (writer: WriterId, runs: readonly Run[]): readonly Run[] =>
+  runs[placeOf(writer, runs)]?.writer === writer
+    ? runs.filter((run) => run.writer !== writer)
+    : runs;
+
 /** Without the increments. Only other writers can go on with a run, so only theirs are remembered. */
-export const withoutRuns = ({ runs, removed }: Counter, self: WriterId): Counter => {
-  const seen = [...removed, ...runs].filter((run) => run.writer !== self);
-  return seen.length === 0 ? NO_COUNTER : { runs: [], removed: longestRuns(seen) };
+export const withoutRuns = (counter: Counter, self: WriterId): Counter => {
+  if (!isCounting(counter)) return NO_COUNTER;
+  if (counter instanceof EncodedCounter) return counter.withoutRuns(wordsOf(self));
+  const [runs, removed] = [without(self, counter.runs), without(self, counter.removed)];
+  if (runs.length === 0) return removed.length === 0 ? NO_COUNTER : { runs, removed };
+  tally(RUN_STEPS * (runs.length + removed.length));
+  return { runs: [], removed: longestRuns([...removed, ...runs]) };
 };
 
 /** What is left of a field that `self` removes: only its removed runs, if it has any. */
 export const removedField = (field: Field, self: WriterId): Field | undefined => {
   const counter = withoutRuns(field.counter, self);
-  return counter.removed.length > 0 ? { values: [], counter } : undefined;
-};
-
-/** What a delete remembers of a large collection lies in the state itself, so it has to be small. */
-export const REMOVED_NAME_BYTES_MAX = 64 * 1024;
-
-/** What is left when `self` removes all of `fields`. */
-export const removedFields = (fields: SegmentedMap<Field>, self: WriterId): Map<string, Field> => {
-  const left = new Map<string, Field>();
-  let bytes = 0;
-  for (const [name, field] of fields.entries('counting')) {
-    const removed = removedField(field, self);
-    if (removed === undefined) continue;
-    bytes += name.length;
-    if (left.size === REMOVED_FIELDS_MAX || bytes > REMOVED_NAME_BYTES_MAX) break;
-    left.set(name, removed);
-  }
-  return left;
+  return isCounting(counter) ? { values: [], counter } : undefined;
 };

@@ -14,23 +14,18 @@ import {
   stringOf,
 } from './content.ts';
 import type { CollectionType, Datatype, Size } from './content.ts';
-import {
-  REMOVED_NAME_BYTES_MAX,
-  incremented,
-  removedField,
-  removedFields,
-  withoutRuns,
-} from './counter.ts';
+import { incremented, removedField, withoutRuns } from './counter.ts';
 import { FIELDS, MEMBERS, prefixOfHash } from './entry-bytes.ts';
 import { sumOf } from './integers.ts';
 import { checkEntry, checkGrowth, checkReply, checkString, fitsReply } from './limits.ts';
 import type { DatatypeLimits } from './limits.ts';
 import { EMPTY_LIST } from './list.ts';
 import type { List } from './list.ts';
+import { REMOVED_NAME_BYTES_MAX, RemovedFields } from './removed-fields.ts';
 import { CommandError, FIELD_NO_INTEGER, NO_INTEGER, WRONG_TYPE } from './results.ts';
 import { REMOVED_FIELDS_MAX, SegmentedMap, setOrDelete } from './segments/segmented-map.ts';
 import { EMPTY_SORTED_SET, SortedSet } from './sorted-set.ts';
-import { NO_ENTRIES, NO_FIELD, compareStamps, isLive } from './state.ts';
+import { NO_ENTRIES, NO_FIELD, compareStamps, isLive, setLastWrite } from './state.ts';
 import type { Collection, Dotted, Field, Stamp, State, WriterId } from './state.ts';
 import { inlineBytesOf, prepared, storedForm } from './stored-form.ts';
 import type { StoredFormTerms } from './stored-form.ts';
@@ -62,6 +57,9 @@ const NO_SIZE: Size = { count: 0, bytes: 0 };
 
 type OwnCollection<T> = Map<string, T> | SegmentedMap<T>;
 
+/** A collection that was deleted whole, and how many bytes of its names may be remembered (T3). */
+type Deleted = { readonly entries: SegmentedMap<Field>; readonly nameBytesMax: number };
+
 type Mutable<T> = { -readonly [Name in keyof T]: T[Name] };
 
 export class Draft {
@@ -72,6 +70,9 @@ export class Draft {
   /** Copies of the state's maps, made at the first change. */
   #members: OwnCollection<readonly Dotted[]> | undefined;
   #fields: OwnCollection<Field> | undefined;
+  /** `finish` finds in slices what to remember of these. No command of this write depends on it. */
+  #deletedFields: Deleted | undefined;
+  #deletedScores: Deleted | undefined;
   /** Of the members or live fields; counted when first needed. */
   #size: Size | undefined;
   /** These two are found when first needed, and forgotten at each change. */
@@ -145,10 +146,23 @@ export class Draft {
     return prepared(this.#state);
   }
 
+  /** Loads in slices the segments that `names` would load at once, if they are mostly runs. */
+  *load(type: CollectionType): Slices<void> {
+    const entries = entriesOf(this.#state, type);
+    if (this.#is(type) && entries instanceof SegmentedMap && entries.isMostlyRuns)
+      yield* entries.held();
+  }
+
   /** The next state; the very same object if nothing has changed. */
   *finish(): Slices<State> {
     const state = this.#state;
     if (state === this.#before) return state;
+    if (this.#deletedFields) yield* this.#remember(this.#deletedFields, this.#ownFields());
+    if (this.#deletedScores) {
+      const { scores, ranking } = state.sorted ?? EMPTY_SORTED_SET;
+      state.sorted = new SortedSet(scores.copy(), ranking);
+      yield* this.#remember(this.#deletedScores, state.sorted.scores);
+    }
     const { members, fields: unsettled, sorted, list } = state;
     const dotOf = (): Dotted => this.#dot();
     const termsOf = (type: CollectionType): StoredFormTerms => ({
@@ -164,12 +178,17 @@ export class Draft {
     const { writer, mark } = this.#write;
     const last = state.writers.get(writer);
     if (last !== undefined || this.#hasDot) {
-      state.writers = new Map(state.writers).set(writer, { seq: (last?.seq ?? 0) + 1, mark });
+      state.writers = setLastWrite(new Map(state.writers), writer, {
+        seq: (last?.seq ?? 0) + 1,
+        mark,
+      });
     }
     const { fields } = state;
     if (fields !== this.#before.fields && fields instanceof Map) {
       const removed = [...fields].filter(([, field]) => !isLive(field));
+      const isDeleted = removed.length === fields.size && this.#deletedFields === undefined;
       for (const [name] of removed.slice(0, -REMOVED_FIELDS_MAX)) fields.delete(name);
+      if (isDeleted) yield* this.#removeEach([...fields.keys()], fields);
     }
     return state;
   }
@@ -179,6 +198,7 @@ export class Draft {
     const [hasDot, size] = [this.#hasDot, this.#size];
     const state = this.#state === this.#before ? this.#state : { ...this.#state };
     const [members, fields] = [this.#members, this.#fields];
+    const deleted = [this.#deletedFields, this.#deletedScores];
     this.#undo = [];
     try {
       return change();
@@ -187,6 +207,7 @@ export class Draft {
       this.#datatype = this.#names = undefined;
       [this.#state, this.#members, this.#fields] = [state, members, fields];
       [this.#hasDot, this.#size] = [hasDot, size];
+      [this.#deletedFields, this.#deletedScores] = deleted;
       throw error;
     } finally {
       this.#undo = undefined;
@@ -376,7 +397,10 @@ export class Draft {
     });
     if (held.size === 0) return 0;
     this.#grow('map', -held.size, -bytes);
-    yield* eachOf(held, (name) => this.#removeField(name));
+    const { fields } = this.#state;
+    if (this.#size!.count === 0 && fields instanceof SegmentedMap)
+      this.#deleteFields(fields, Infinity);
+    else yield* this.#removeEach([...held], this.#ownFields());
     return held.size;
   }
 
@@ -470,32 +494,62 @@ export class Draft {
       state.counter = withoutRuns(state.counter, this.#write.writer);
     }
     if (type !== 'set') [state.members, this.#members] = [NO_ENTRIES, undefined];
-    if (type !== 'sorted-set') state.sorted = this.#clearedSortedSet();
+    if (type !== 'sorted-set' && state.sorted !== this.#clearedSortedSet()) {
+      this.#deletedScores ??= this.#deleted(state.sorted!.scores, REMOVED_NAME_BYTES_MAX);
+      state.sorted = undefined;
+    }
     if (type !== 'list') state.list = undefined;
     if (type !== 'none') return;
     const { fields } = state;
     this.#size = undefined;
-    if (fields instanceof SegmentedMap) state.fields = this.#fields = this.#removedRunsOf(fields);
+    if (fields instanceof SegmentedMap) this.#deleteFields(fields, REMOVED_NAME_BYTES_MAX);
     else {
       this.charge(fields.size);
       for (const [name, field] of fields) if (isLive(field)) this.#removeField(name);
     }
   }
 
+  /** The sorted set if a delete leaves it as it is, since it is small and has no members. */
   #clearedSortedSet(): SortedSet | undefined {
     const { sorted } = this.#state;
     if (sorted === undefined) return undefined;
     const { scores } = sorted;
-    if (!scores.hasLive && scores.total('length') <= 2 * REMOVED_NAME_BYTES_MAX) return sorted;
-    return SortedSet.withoutMembers(this.#removedRunsOf(scores));
+    const isCleared = !scores.hasLive && scores.total('length') <= 2 * REMOVED_NAME_BYTES_MAX;
+    return isCleared ? sorted : undefined;
   }
 
-  /** T3: what has to be remembered once all of `fields` are deleted. */
-  #removedRunsOf(fields: SegmentedMap<Field>): Map<string, Field> {
-    const { writer } = this.#write;
-    if ([...this.#state.writers.keys()].every((each) => each === writer)) return new Map();
-    this.charge(ENTRY_STEPS * fields.total('counting'));
-    return removedFields(fields, writer);
+  #deleteFields(fields: SegmentedMap<Field>, nameBytesMax: number): void {
+    this.#deletedFields ??= this.#deleted(fields, nameBytesMax);
+    this.#changed().fields = this.#fields = new Map();
+  }
+
+  /** Undefined if there is no other writer, and so nothing to remember. */
+  #deleted(entries: SegmentedMap<Field>, nameBytesMax: number): Deleted | undefined {
+    const { writers } = this.#state;
+    if (writers.size === Number(writers.has(this.#write.writer))) return undefined;
+    this.charge(ENTRY_STEPS * entries.total('counting'));
+    return { entries, nameBytesMax };
+  }
+
+  /** T3: adds the removed runs of a deleted collection to what this write has put in its place. */
+  *#remember({ entries, nameBytesMax }: Deleted, into: OwnCollection<Field>): Slices<void> {
+    const left = new RemovedFields(this.#state, this.#write.writer);
+    yield* left.addAll(entries, nameBytesMax);
+    yield* eachOf(left.names(), (name) => {
+      const removed = left.get(name)?.counter.removed;
+      const { values, counter } = into.get(name) ?? NO_FIELD;
+      if (removed) into.set(name, { values, counter: { runs: counter.runs, removed } });
+    });
+  }
+
+  /** As many fields as a map remembers share one limit on their runs. */
+  *#removeEach(names: readonly string[], fields: OwnCollection<Field>): Slices<void> {
+    for (let from = 0; from < names.length; from += REMOVED_FIELDS_MAX) {
+      const some = names.slice(from, from + REMOVED_FIELDS_MAX);
+      const left = new RemovedFields(this.#state, this.#write.writer);
+      yield* eachOf(some, (name) => left.add(name, fields.get(name)!));
+      yield* eachOf(some, (name) => this.#put(fields, name, left.get(name)));
+    }
   }
 
   #removeField(name: string): void {

@@ -1,14 +1,23 @@
 /** The binary form of the entries of collections, within a state or in a segment (RULES L1). */
-import type { ByteReader } from '../base/byte-reader.ts';
+import { ByteReader } from '../base/byte-reader.ts';
 import { ByteWriter } from '../base/byte-writer.ts';
 import { fnv1a } from '../base/fnv.ts';
+import { knob } from '../base/knobs.ts';
+import { tally } from '../base/slices.ts';
 import { fieldValueOf } from './content.ts';
+import { EncodedCounter } from './encoded-counter.ts';
+import type { CounterCodec } from './encoded-counter.ts';
 import { encodeEntry } from './segments/entries.ts';
 import type { EntryKind } from './segments/segmented-map.ts';
-import { NO_COUNTER, isLive } from './state.ts';
+import { NO_COUNTER, isCounting, isLive } from './state.ts';
 import type { Counter, Dotted, Element, Field, Run, WriterId } from './state.ts';
 
 export const ID_BYTES = 8;
+
+/** A longer counter in a segment stays encoded when its field is read. */
+const DECODED_BYTES_MAX = knob('counter.decodedBytes', 256, [2, 20]);
+/** What it costs to encode or decode one run. */
+const CODING_STEPS = 40;
 
 export class EntryWriter {
   protected readonly out = new ByteWriter();
@@ -19,14 +28,16 @@ export class EntryWriter {
     return this;
   }
 
-  field({ values, counter }: Field): this {
+  /** A counter that is still encoded by `codec` is copied. */
+  field({ values, counter }: Field, codec?: CounterCodec): this {
     this.out.varint(values.length);
     for (const each of values) {
       this.dot(each);
       this.out.varint(each.time);
       this.value(each.value);
     }
-    this.counter(counter);
+    if (counter instanceof EncodedCounter && counter.codec === codec) this.out.raw(counter.bytes);
+    else this.counter(counter);
     return this;
   }
 
@@ -40,7 +51,8 @@ export class EntryWriter {
     return this.out.take();
   }
 
-  protected counter({ runs, removed }: Counter): void {
+  counter({ runs, removed }: Counter): this {
+    tally(CODING_STEPS * (runs.length + removed.length));
     for (const list of [runs, removed]) {
       this.out.varint(list.length);
       for (const run of list) {
@@ -49,6 +61,7 @@ export class EntryWriter {
         this.sum(run.sum);
       }
     }
+    return this;
   }
 
   /** As text, since a sum is not bound to 64 bits: only the total is. */
@@ -79,14 +92,18 @@ export class EntryReader {
     return this.list(() => ({ writer: this.writer(), seq: this.from.varint() }));
   }
 
-  field(): Field {
+  /** With a codec, the field must end the input, and a long counter stays encoded. */
+  field(codec?: CounterCodec): Field {
     const values = this.list(() => ({
       writer: this.writer(),
       seq: this.from.varint(),
       time: this.from.varint(),
       value: this.value(),
     }));
-    return { values, counter: this.counter() };
+    const { left } = this.from;
+    return codec === undefined || left <= DECODED_BYTES_MAX.value
+      ? { values, counter: this.counter() }
+      : { values, counter: new EncodedCounter(this.from.raw(left), codec) };
   }
 
   element(): Element {
@@ -99,9 +116,10 @@ export class EntryReader {
     return BigInt(sum);
   }
 
-  protected counter(): Counter {
+  counter(): Counter {
     const runs = this.list(() => this.#run());
     const removed = this.list(() => this.#run());
+    tally(CODING_STEPS * (runs.length + removed.length));
     return runs.length + removed.length === 0 ? NO_COUNTER : { runs, removed };
   }
 
@@ -161,18 +179,34 @@ export const MEMBERS: EntryKind<readonly Dotted[]> = {
   decode: (body) => new EntryReader(body).member(),
 };
 
-const isCounting = ({ counter }: Field): boolean =>
-  counter.runs.length + counter.removed.length > 0;
+const FIELD_COUNTERS: CounterCodec = {
+  hasZeroBits: false,
+  decode: (bytes) => new EntryReader(new ByteReader(bytes)).counter(),
+  encode: (counter) => new EntryWriter().counter(counter).take(),
+};
+
+const SCORE_COUNTERS: CounterCodec = {
+  hasZeroBits: true,
+  decode: (bytes) => new ScoreReader(new ByteReader(bytes)).counter(),
+  encode: (counter) => new ScoreWriter().counter(counter).take(),
+};
 
 export const FIELDS: EntryKind<Field> = {
   prefixBytes: HASH_BYTES,
   sortKeyOf,
   encode: (name, field) => {
     const value = fieldValueOf(field);
-    const facts = { size: value && name.length + value.length, isCounting: isCounting(field) };
-    return encodeEntry(sortKeyOf(name), facts, new EntryWriter().field(field).take());
+    const facts = {
+      size: value && name.length + value.length,
+      isCounting: isCounting(field.counter),
+    };
+    return encodeEntry(
+      sortKeyOf(name),
+      facts,
+      new EntryWriter().field(field, FIELD_COUNTERS).take(),
+    );
   },
-  decode: (body) => new EntryReader(body).field(),
+  decode: (body) => new EntryReader(body).field(FIELD_COUNTERS),
 };
 
 /** The members of a sorted set by name. Each is a field that holds its score (T8). */
@@ -180,10 +214,17 @@ export const SCORES: EntryKind<Field> = {
   prefixBytes: HASH_BYTES,
   sortKeyOf,
   encode: (name, field) => {
-    const facts = { size: isLive(field) ? name.length : undefined, isCounting: isCounting(field) };
-    return encodeEntry(sortKeyOf(name), facts, new ScoreWriter().field(field).take());
+    const facts = {
+      size: isLive(field) ? name.length : undefined,
+      isCounting: isCounting(field.counter),
+    };
+    return encodeEntry(
+      sortKeyOf(name),
+      facts,
+      new ScoreWriter().field(field, SCORE_COUNTERS).take(),
+    );
   },
-  decode: (body) => new ScoreReader(body).field(),
+  decode: (body) => new ScoreReader(body).field(SCORE_COUNTERS),
 };
 
 const NO_BODY = new Uint8Array(0);

@@ -10,7 +10,7 @@ import { RANKING, SCORES } from './entry-bytes.ts';
 import { FLOAT_BYTES, exactOf, floatOfSortable, roundedOf, sortableOf } from './float-bits.ts';
 import { distanceBetween, eachChange } from './segments/difference.ts';
 import { SegmentedMap, setOrDelete } from './segments/segmented-map.ts';
-import { NO_FIELD, isLive } from './state.ts';
+import { NO_FIELD, hasRuns, isLive } from './state.ts';
 import type { Dotted, Field } from './state.ts';
 
 export type Scored = readonly [member: string, score: number];
@@ -27,11 +27,6 @@ export class SortedSet {
   constructor(scores: Scores, ranking: Ranking | (() => Slices<Ranking>)) {
     this.scores = scores;
     this.#ranking = ranking;
-  }
-
-  /** `removed` are the entries that are kept for their removed runs (T3). */
-  static withoutMembers(removed: Iterable<readonly [string, Field]>): SortedSet {
-    return new SortedSet(SegmentedMap.of(SCORES, removed), SegmentedMap.of(RANKING, []));
   }
 
   /** Rankings are not merged: that of the closer side is corrected, when it is first needed. */
@@ -158,7 +153,10 @@ export class SortedSet {
   }
 }
 
-export const EMPTY_SORTED_SET: SortedSet = SortedSet.withoutMembers([]);
+export const EMPTY_SORTED_SET: SortedSet = new SortedSet(
+  SegmentedMap.of(SCORES, []),
+  SegmentedMap.of(RANKING, []),
+);
 
 /** A member is looked up, and changed in both maps. */
 const CHANGE_STEPS = 3 * ENTRY_STEPS;
@@ -184,7 +182,7 @@ const exactScoreOf = (field: Field): bigint =>
 const scoreOf = (field: Field | undefined): number | undefined => {
   if (field === undefined || !isLive(field)) return undefined;
   const base = baseScoreOf(field);
-  const isCounted = field.counter.runs.length > 0 && Number.isFinite(base);
+  const isCounted = hasRuns(field.counter) && Number.isFinite(base);
   return isCounted ? roundedOf(exactScoreOf(field)) : base;
 };
 

@@ -5,6 +5,7 @@
  * them. One that only one side holds was either removed by the other side, which then has seen its
  * dot, or is new to it. Strings need no dots: the later one wins, and `floor` hides those before it.
  */
+import { firstIndex } from './segments/entries.ts';
 import { mergeSegmented } from './segments/merge.ts';
 import type { MergeEntry, Side } from './segments/merge.ts';
 import { SegmentedMap } from './segments/segmented-map.ts';
@@ -18,6 +19,7 @@ import {
   compareStamps,
   isLive,
   longestRuns,
+  setLastWrite,
 } from './state.ts';
 import type { Collection, Counter, Dotted, Field, Stamp, State, StringValue } from './state.ts';
 
@@ -48,9 +50,7 @@ export const mergeStates = (a: State, b: State): State => {
   };
   const floor = compareStamps(a.floor, b.floor) < 0 ? b.floor : a.floor;
   return {
-    writers: mergeMaps(a.writers, b.writers, (left, right) =>
-      left === undefined || (right !== undefined && right.seq > left.seq) ? right : left,
-    ),
+    writers: mergeWriters(a, b),
     strings: stringsAbove(floor, [...a.strings, ...b.strings]),
     floor,
     counter: counter(a.counter, b.counter),
@@ -76,8 +76,20 @@ export const mergeStates = (a: State, b: State): State => {
 const hasSeen = ({ writers }: State, { writer, seq }: Dotted): boolean =>
   (writers.get(writer)?.seq ?? 0) >= seq;
 
-const holds = (list: readonly Dotted[], dot: Dotted): boolean =>
-  list.some((item) => compareDotted(item, dot) === 0);
+const holds = (list: readonly Dotted[], dot: Dotted): boolean => {
+  const found = list[firstIndex(list.length, (at) => compareDotted(list[at]!, dot) >= 0)];
+  return found !== undefined && compareDotted(found, dot) === 0;
+};
+
+/** The writes that only `b` has seen count as the newest. */
+const mergeWriters = (a: State, b: State): State['writers'] => {
+  if (b.writers.size === 0) return a.writers;
+  const writers = new Map(a.writers);
+  for (const [writer, last] of b.writers) {
+    if (last.seq > (writers.get(writer)?.seq ?? 0)) setLastWrite(writers, writer, last);
+  }
+  return writers;
+};
 
 /** Two copies of one SET (T7) may differ in their expiry, and the later one stays. */
 const stringsAbove = (floor: Stamp, strings: StringValue[]): readonly StringValue[] =>

@@ -1,4 +1,5 @@
 /** The state of a typed key (RULES T). */
+import { EncodedCounter } from './encoded-counter.ts';
 import type { List } from './list.ts';
 import type { SegmentedMap } from './segments/segmented-map.ts';
 import type { SortedSet } from './sorted-set.ts';
@@ -25,6 +26,10 @@ export type StringValue = {
 /** The increments of one writer in its writes from `since` to `seq`. */
 export type Run = Dotted & { readonly since: number; readonly sum: bigint };
 
+/** What it costs to look at a run that is decoded. */
+export const RUN_STEPS = 5;
+
+/** Reading either list decodes an EncodedCounter, so prefer `hasRuns` and `isCounting`. */
 export type Counter = {
   readonly runs: readonly Run[];
   /** Runs as a SET or a delete saw them. If the writer has gone on, only the rest counts. */
@@ -45,6 +50,7 @@ export type Collection<T> = ReadonlyMap<string, T> | SegmentedMap<T>;
 
 /** Members and fields are named by byte strings. Arrays are sorted, by dot or by stamp. */
 export type State = {
+  /** The writer whose last write is oldest comes first (T4). */
   readonly writers: ReadonlyMap<WriterId, LastWrite>;
   readonly strings: readonly StringValue[];
   /** Strings up to this stamp were overwritten or deleted. */
@@ -84,9 +90,28 @@ export const compareDotted = (a: Dotted, b: Dotted): number =>
 
 export const isSameRun = (a: Run, b: Run): boolean => a.writer === b.writer && a.since === b.since;
 
+export const hasRuns = (counter: Counter): boolean =>
+  counter instanceof EncodedCounter ? counter.hasRuns : counter.runs.length > 0;
+
+/** Whether it has any run, live or removed. */
+export const isCounting = (counter: Counter): boolean =>
+  counter instanceof EncodedCounter
+    ? !counter.isEmpty
+    : counter.runs.length + counter.removed.length > 0;
+
 /** A field that is not live is kept only for its removed runs. */
 export const isLive = ({ values, counter }: Field): boolean =>
-  values.length > 0 || counter.runs.length > 0;
+  values.length > 0 || hasRuns(counter);
+
+/** Records a later write of `writer`, which makes it the newest. */
+export const setLastWrite = (
+  writers: Map<WriterId, LastWrite>,
+  writer: WriterId,
+  last: LastWrite,
+): Map<WriterId, LastWrite> => {
+  writers.delete(writer);
+  return writers.set(writer, last);
+};
 
 /** Of each run among `runs`, the form that reaches furthest. */
 export const longestRuns = (runs: readonly Run[]): readonly Run[] =>

@@ -49,8 +49,7 @@ export function* storedForm<T extends Field | readonly Dotted[]>(
     const [count, bytes] = [entries.total('count'), entries.total('bytes')];
     // The directory counts no runs, but they are part of the segments' length.
     const hasManyRuns = entries.total('counting') > 0 && entries.total('length') > inlineBytesMax;
-    const isSmall =
-      count === 0 || (inlineBytesOf({ count, bytes }) <= inlineBytesMax / 2 && !hasManyRuns);
+    const isSmall = inlineBytesOf({ count, bytes }) <= inlineBytesMax / 2 && !hasManyRuns;
     if (!isSmall) return yield* entries.sealed(dotOf(), inlineBytesMax);
     const inline = new Map<string, T>();
     yield* eachOf(entries.entries(), ([name, entry]) => inline.set(name, entry));

@@ -16,6 +16,10 @@ const summaryOf = (type: Content['type'], count: number): string => {
 export const summaryOfContent = (content: Content): string =>
   summaryOf(content.type, content.type === 'none' || 'value' in content ? 0 : countIn(content));
 
+/** How many writers a typed sibling has (RULES T4); undefined for a plain one. */
+export const writersOfSibling = ({ isTyped, value }: Sibling): number | undefined =>
+  isTyped === true && isBytes(value) ? decodeState(value).writers.size : undefined;
+
 /** What a typed sibling holds by itself, expired or not; undefined for a plain one. */
 export const summaryOfSibling = ({ isTyped, value }: Sibling): string | undefined => {
   if (isTyped !== true || !isBytes(value)) return undefined;

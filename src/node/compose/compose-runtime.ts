@@ -6,7 +6,7 @@ import type { PrefixDefaults } from '../requests/coordinator/prefix-defaults.ts'
 import type { NodeBasics } from '../runtime/capability/capability.ts';
 import { Incidents } from '../runtime/telemetry/incidents.ts';
 import { Meters } from '../runtime/telemetry/meters.ts';
-import { showingKeys } from '../runtime/telemetry/shown-keys.ts';
+import { showingKeys, shownKey } from '../runtime/telemetry/shown-keys.ts';
 import { Stages } from '../runtime/turns/stages.ts';
 import { Turns } from '../runtime/turns/turns.ts';
 import type { Life, NodeHooks } from './node-hooks.ts';
@@ -32,6 +32,7 @@ type Parts = Pick<
   | 'digest'
   | 'trace'
   | 'logKeys'
+  | 'admit'
   | 'incidents'
   | 'storage'
   | 'prefixDefaults'
@@ -40,7 +41,8 @@ type Parts = Pick<
 
 export const composeRuntime = (parts: Parts, life: Life, hooks: NodeHooks): RuntimeComponents => {
   const { self, config, clock, random, digest, scripts, prefixDefaults = [] } = parts;
-  const trace = showingKeys(parts.trace, parts.logKeys ?? 'escaped', digest);
+  const { logKeys = 'escaped' } = parts;
+  const trace = showingKeys(parts.trace, logKeys, digest);
   const incidents = parts.incidents ?? new Incidents(clock, trace);
   return {
     self,
@@ -51,6 +53,7 @@ export const composeRuntime = (parts: Parts, life: Life, hooks: NodeHooks): Runt
     scripts,
     prefixDefaults,
     trace,
+    shownKey: (key) => (parts.admit === undefined ? shownKey(key, logKeys, digest) : undefined),
     incidents,
     firstRequest: firstNumber(random),
     storage: countingFailedReads(parts.storage, incidents),

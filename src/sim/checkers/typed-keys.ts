@@ -50,6 +50,8 @@ export type Ending = {
   readonly epochMs: number | undefined;
   /** Whether a wall clock may have been set back while its machine slept, which hides that sleep. */
   readonly mayHideSleep: boolean;
+  /** Whether the key has had more runs than a delete remembers (RULES T3). */
+  readonly mayForgetRuns?: boolean;
   /** The wall time of the final read. */
   readonly nowMs: number;
 };
@@ -128,7 +130,7 @@ class FinalJudge {
   }
 
   checkRemoved(): void {
-    if (this.#hasPlain) return;
+    if (this.#hasPlain || this.#ending.mayForgetRuns === true) return;
     for (const { id, saw } of this.#certain.filter((it) => it.saw && this.#mustTake(it))) {
       const back = this.#possible.find((it) => holds(saw!, it.id) && holds(this.#view, it.id));
       this.#demand(back === undefined, 'removed stays removed', `#${id} took #${back?.id} in vain`);

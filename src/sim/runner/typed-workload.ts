@@ -13,6 +13,7 @@ import { checkConvergence, livingOwners, rootsAreEqual, servingHosts } from '../
 import { MergedExpiries, checkRemoval, isSwept } from '../checkers/expired-keys.ts';
 import { checkSegments } from '../checkers/segments.ts';
 import { isSweepOf } from '../checkers/stale-copies.ts';
+import { StoredRuns } from '../checkers/stored-runs.ts';
 import { checkFinalView } from '../checkers/typed-keys.ts';
 import type { Change } from '../checkers/typed-keys.ts';
 import { EPOCH_MS } from '../runtime/clock.ts';
@@ -64,6 +65,7 @@ export class TypedWorkload implements SideWorkload {
   readonly #kindsOfKey: readonly (Dialect | 'table')[];
   /** The keys that still take changes. The more they are, the more faults each lives through. */
   readonly #open: Plan[];
+  readonly #runs = new StoredRuns();
   #unanswered = 0;
   #isEnding = false;
 
@@ -85,7 +87,9 @@ export class TypedWorkload implements SideWorkload {
       for (const { table, key: row } of event.ops) {
         const stored = table === 'records' && isRecordKey(row) ? keyOfRecordKey(row) : undefined;
         const key = stored && this.#keys.find(({ name }) => keyOfLabel(name) === stored);
-        if (key) judge.check(() => expiries.stored(event.host, key.name));
+        if (!key) continue;
+        judge.check(() => expiries.stored(event.host, key.name));
+        this.#runs.look(event.host, key.name);
       }
     });
     this.#keepReading(world.random('typed reads'));
@@ -150,7 +154,8 @@ export class TypedWorkload implements SideWorkload {
       demand(reply.type === 'operated', 'calm reads succeed', key.name, () => shown(reply));
       const view = reply.type === 'operated' ? viewOf(key, reply.results[0]!) : undefined;
       world.say(`final ${key.name} = ${shown(view)}`);
-      if (view !== undefined) checkFinalView(key, view, ending);
+      const mayForgetRuns = this.#runs.isBeyondLimit(key.name);
+      if (view !== undefined) checkFinalView(key, view, { ...ending, mayForgetRuns });
     }
   }
 

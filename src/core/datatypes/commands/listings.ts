@@ -41,7 +41,7 @@ export const chargeListing = (
   checkReply(draft.limits, type, bytes);
 };
 
-/** Returns a reply of decoded items. A long one is packed into one buffer to save memory. */
+/** Returns a reply of decoded items. */
 export function* listing(
   draft: Draft,
   type: CollectionType,
@@ -50,6 +50,15 @@ export function* listing(
 ): Slices<ListResult> {
   const bytes = items.reduce((sum, { length }) => sum + length, 0);
   chargeListing(draft, type, items.length, bytes);
+  return yield* packed(items, reply, bytes);
+}
+
+/** A long list of items is packed into one buffer to save memory. */
+function* packed(
+  items: readonly Uint8Array[],
+  reply: Shape['type'],
+  bytes: number,
+): Slices<ListResult> {
   if (!isLong(items.length)) return { type: reply, items };
   const writer = new ByteWriter();
   yield* eachOf(items, (item) => {
@@ -95,7 +104,7 @@ export function* allOf<T>(
     const sign = hasNames ? 1 : -1;
     yield* eachOf((yield* segmented.held()).keys(), ({ length }) => (bytes += sign * length));
   }
-  return yield* listed(segmented, { type: reply, count, bytes }, function* () {
+  const each = function* (): Generator<Uint8Array> {
     if (valueIn === undefined) {
       for (const name of segmented.keys()) yield bytesOfString(name);
       return;
@@ -106,5 +115,8 @@ export function* allOf<T>(
       if (hasNames) yield bytesOfString(name);
       yield value;
     }
-  });
+  };
+  // A reply is sent at a fixed cost for each item, and must not hold all those runs meanwhile.
+  if (segmented.isMostlyRuns) return yield* packed(yield* mapped(each(), (it) => it), reply, bytes);
+  return yield* listed(segmented, { type: reply, count, bytes }, each);
 }

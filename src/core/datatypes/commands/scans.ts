@@ -32,7 +32,10 @@ export function* scanned(draft: Draft, [cursor, ...args]: Args, type: NamedType)
   // Redis does not look at the options if there is no key.
   const options = optionsOf(draft.type === 'none' ? [] : args, type);
   // A key that fits one page is listed at once.
-  if (rest === undefined) yield draft.count(type) * ENTRY_STEPS;
+  if (rest === undefined) {
+    yield* draft.load(type);
+    yield draft.count(type) * ENTRY_STEPS;
+  }
   const { names, next } =
     rest === undefined
       ? { names: draft.names(type), next: 0 }

@@ -23,6 +23,13 @@ export type Totals = {
   readonly length: number;
 };
 
+/** An entry with a few runs takes at most about this much, besides its name and value. */
+const YOUNG_ENTRY_BYTES = 64;
+
+/** About how many bytes the further runs of counters take. The directory counts no runs. */
+export const runBytesIn = ({ count, removed, counting, bytes, length }: Totals): number =>
+  counting === 0 ? 0 : Math.max(0, length - bytes - YOUNG_ENTRY_BYTES * (count + removed));
+
 /** `size` is undefined for a removed entry. */
 export type EntryFacts = { readonly size: number | undefined; readonly isCounting: boolean };
 
@@ -76,6 +83,7 @@ export class Entries {
   bodyAt(index: number): ByteReader {
     const reader = new ByteReader(this.bytes);
     reader.skip(this.#offsets[3 * index + 2]!);
+    reader.limitTo(this.#offsets[3 * index + 3]!);
     return reader;
   }
 

@@ -1,11 +1,11 @@
 /** One range of a large collection, and how ranges are kept at a good size (RULES L1). */
-import { BYTES_PER_STEP } from '../../base/slices.ts';
+import { BYTES_PER_STEP, tally } from '../../base/slices.ts';
 import type { Slices } from '../../base/slices.ts';
 import { CoterieError } from '../../base/errors.ts';
 import { isBytes } from '../../base/realms.ts';
 import type { SegmentId } from '../../record/segment-list.ts';
 import type { Dotted } from '../state.ts';
-import { Entries } from './entries.ts';
+import { Entries, runBytesIn } from './entries.ts';
 import type { Totals } from './entries.ts';
 
 /** Gives the bytes of a segment of one key, if they are at hand. */
@@ -33,6 +33,9 @@ export const orMissing = <T>(read: () => T): T | MissingSegment => {
   }
 };
 
+/** So many bytes are read and checked in one step. */
+const LOADED_BYTES_PER_STEP = 4;
+
 /** Entries that are loaded or computed when they are first needed. */
 export class Segment {
   /** Undefined until it is stored. */
@@ -51,6 +54,7 @@ export class Segment {
     const load = (): Uint8Array => {
       const bytes = source(id);
       if (bytes === undefined) throw new MissingSegment(id);
+      tally(Math.ceil(runBytesIn(totals) / LOADED_BYTES_PER_STEP));
       return bytes;
     };
     return new Segment(load, id, totals);

@@ -7,7 +7,7 @@ import { knob } from '../../base/knobs.ts';
 import { BYTES_PER_STEP, ENTRY_STEPS, eachOf, sorted, whole } from '../../base/slices.ts';
 import type { Slices } from '../../base/slices.ts';
 import type { Dotted } from '../state.ts';
-import { Entries, firstIndex } from './entries.ts';
+import { Entries, firstIndex, runBytesIn } from './entries.ts';
 import type { Totals } from './entries.ts';
 import {
   Segment,
@@ -75,12 +75,12 @@ export class SegmentedMap<T> {
     }
   }
 
-  /** L6: loads all segments in one slice, so that no write can take one away afterwards. */
+  /** L6: loads all segments, so that no write can take one away afterwards. */
   *held(): Slices<this> {
     yield* this.applyChanges();
     yield* this.merge();
     yield 1 + this.total('length') / BYTES_PER_STEP;
-    for (const { segment } of this.#ranges) segment.hold();
+    yield* eachOf(this.#ranges, ({ segment }) => segment.hold(), 0);
     return this;
   }
 
@@ -92,6 +92,12 @@ export class SegmentedMap<T> {
       if (count > this.#changes.size) return true;
     }
     return this.ranges.some(({ segment }) => segment.totals.count > 0);
+  }
+
+  /** Whether the runs of its counters take more room than its names and values. */
+  get isMostlyRuns(): boolean {
+    const runBytes = this.ranges.reduce((sum, { segment }) => sum + runBytesIn(segment.totals), 0);
+    return runBytes > this.total('bytes');
   }
 
   total(name: keyof Totals): number {

@@ -6,7 +6,7 @@ import { CoterieError } from '../../../core/base/errors.ts';
 import { hexOf, partitionId, showKey } from '../../../core/base/ids.ts';
 import type { Key, NodeId } from '../../../core/base/ids.ts';
 import { leafOf } from '../../../core/merkle/merkle.ts';
-import { summaryOfSibling } from '../../../core/datatypes/summary.ts';
+import { summaryOfSibling, writersOfSibling } from '../../../core/datatypes/summary.ts';
 import type { RecordOfKey, Sibling } from '../../../core/record/record.ts';
 import { segmentBytesIn } from '../../../core/record/segment-list.ts';
 import type { Clock } from '../../../ports/clock.ts';
@@ -167,7 +167,7 @@ const picturedSibling = (sibling: Sibling) => {
     putId,
     writtenAt,
     ...(expiresAt === undefined ? {} : { expiresAt }),
-    ...(typed === undefined ? {} : { typed }),
+    ...(typed === undefined ? {} : { typed, writers: writersOfSibling(sibling) }),
   };
 };
 

@@ -13,6 +13,7 @@ import { failedReply } from '../../../wire/reply-codec.ts';
 import { crashed, failed, overloaded } from '../../requests/coordinator/refusals.ts';
 import { ColdSegment } from '../../storage/collections/segment-store.ts';
 import type { Dependencies } from './dependencies.ts';
+import { OldKeys } from './old-keys.ts';
 import { renewalHoldersOf } from './renewal-holders.ts';
 import { applyRound, failAll, isQueued, membersOf } from './round.ts';
 import type { Found, Waiting } from './round.ts';
@@ -42,11 +43,13 @@ const FETCHING = refused(failed('NOT_READY', 'this node is still fetching this l
 
 export class KeyRounds {
   readonly counts = { rounds: 0, operations: 0 };
+  readonly oldKeys: OldKeys;
   readonly #dependencies: Dependencies;
   readonly #queues = new Map<Key, Queue>();
 
   constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies;
+    this.oldKeys = new OldKeys(dependencies);
   }
 
   /** `isRead` says whether this node holds what a read would find. It is asked if the key is idle. */
@@ -153,8 +156,9 @@ export class KeyRounds {
       queue.seeksRenewal = holders.some((node) => read?.heard?.includes(node) !== true);
       return queue.seeksRenewal ? 'read-again' : 'go-on';
     };
-    const { counts } = this;
-    const applying = applyRound(dependencies, { round, read, prefetched, counts, foundExpired });
+    const { counts, oldKeys } = this;
+    const work = { round, read, prefetched, counts, oldKeys, foundExpired };
+    const applying = applyRound(dependencies, work);
     dependencies.turns.run(applying, crash, () => {
       if (cold === undefined) this.#read(queue);
       else cold.prefetch(() => this.#read(queue, prefetched));

@@ -8,6 +8,7 @@ import type { Minted } from '../../../../actors/put.ts';
 import { latestOf } from '../../../core/base/deadline.ts';
 import { hexOf } from '../../../core/base/ids.ts';
 import type { Key, PutId } from '../../../core/base/ids.ts';
+import { nextSlice } from '../../../core/base/slices.ts';
 import type { Slices } from '../../../core/base/slices.ts';
 import { applying, isReadOnly } from '../../../core/datatypes/operation.ts';
 import type { Outcome } from '../../../core/datatypes/operation.ts';
@@ -30,6 +31,7 @@ import {
 import type { OpenState } from '../../requests/replica/mints.ts';
 import { LONG_TURNS } from '../../runtime/turns/turns.ts';
 import type { Dependencies } from './dependencies.ts';
+import type { OldKeys } from './old-keys.ts';
 import { quorumsOf, writeRefusal } from './operation-terms.ts';
 
 export type Waiting = Pick<OperationInput, 'request' | 'operation' | 'deadline'> & {
@@ -47,6 +49,7 @@ type Work = {
   readonly read: Found | undefined;
   readonly prefetched: Set<SegmentId>;
   readonly counts: { rounds: number; operations: number };
+  readonly oldKeys: OldKeys;
   readonly foundExpired: () => 'read-again' | 'go-on';
 };
 
@@ -94,6 +97,7 @@ export function* applyRound(dependencies: Dependencies, work: Work): Slices<void
   let minted = isSame ? undefined : open.mintNext(outcome.state);
   if (staysSame && !isUnfounded && lacksDisks(dependencies, round, open)) minted = open.mintSame();
   for (const waiting of round) waiting.isQueued = false;
+  if (!isSame) work.oldKeys.written(key, outcome.state.writers.size);
   counts.rounds += 1;
   counts.operations += round.length;
   const answerAll = (): void =>
@@ -132,10 +136,10 @@ function* computed(
   const { partition } = ring.placeOf(key);
   const version = ring.versionOf(partition);
   const firstTurn = turns.counts.turns;
-  let steps = 0;
+  const cost = { steps: 0 };
   let turn = firstTurn;
   const endsBefore = (next: Waiting): boolean =>
-    steps > LONG_TURNS * config.turnStepsMax || (turn !== firstTurn && isOver(next));
+    cost.steps > LONG_TURNS * config.turnStepsMax || (turn !== firstTurn && isOver(next));
   const operations = taken(timely, round, endsBefore);
   const slices = applying(open.state, operations, write, {
     key,
@@ -143,9 +147,8 @@ function* computed(
     random,
     record: open.record,
   });
-  let next = slices.next();
-  for (; next.done !== true; next = slices.next()) {
-    steps += next.value;
+  let next = nextSlice(slices, cost);
+  for (; next.done !== true; next = nextSlice(slices, cost)) {
     yield next.value;
     if (turn === turns.counts.turns) continue;
     turn = turns.counts.turns;

@@ -49,6 +49,7 @@ type Decoding = {
   readers: number;
   /** This source keeps the record's segments in memory until the record is decoded. */
   held: SegmentSource | undefined;
+  unpin?: (() => void) | undefined;
   view: View | undefined;
 };
 
@@ -187,21 +188,26 @@ export class RecordViewer {
     });
   }
 
-  /** A write removes the segments that it replaces, so all are loaded in one slice. */
+  /** A write removes the segments that it replaces, so all are loaded at once, or else pinned. */
   #hold(decoding: Decoding): SegmentSource {
     if (decoding.held !== undefined) return decoding.held;
     const { store, turns } = this.#dependencies;
     const { key, record } = decoding;
     const source = store.segments.sourceOf(key);
-    const segments = new Map([...segmentIdsIn(record)].map((id) => [id, source(id)]));
     this.#heldBytes += segmentBytesIn(record);
+    if (segmentBytesIn(record) > HELD_BYTES_MAX.value) {
+      decoding.unpin = store.segments.pin(key, record);
+      return (decoding.held = source);
+    }
+    const segments = new Map([...segmentIdsIn(record)].map((id) => [id, source(id)]));
     turns.spend(segmentBytesIn(record) / BYTES_PER_STEP);
     return (decoding.held = (id) => segments.get(id));
   }
 
   #release(decoding: Decoding): void {
     if (decoding.held !== undefined) this.#heldBytes -= segmentBytesIn(decoding.record);
-    decoding.held = undefined;
+    decoding.unpin?.();
+    decoding.held = decoding.unpin = undefined;
   }
 
   #failureOf(error: unknown): FailedReply {

@@ -120,6 +120,8 @@ export type NodeBasics = {
   readonly random: Random;
   readonly digest: Digest;
   readonly trace: Trace;
+  /** A key as the log shows it, for the status. Undefined with tokens, since each may read that. */
+  readonly shownKey: (key: Key) => string | undefined;
   readonly turns: Turns;
   readonly stages: Stages;
   readonly meters: Meters;

@@ -2,6 +2,7 @@
  * Does pieces of work one after another, which share one place in the rotation of turns
  * (RULES A19).
  */
+import { nextSlice } from '../../../core/base/slices.ts';
 import type { Slices } from '../../../core/base/slices.ts';
 import type { Turns } from './turns.ts';
 
@@ -32,9 +33,10 @@ export class TurnQueue {
     for (let piece = this.#pieces[0]; piece !== undefined; piece = this.#pieces[0]) {
       if (this.#turns.isSpent) return this.#turns.later(this.#advance);
       try {
-        const next = (this.#slices ??= piece.begin())?.next();
-        if (next?.done === false) {
-          this.#turns.spend(next.value);
+        const slices = (this.#slices ??= piece.begin());
+        const cost = { steps: 0 };
+        if (slices !== undefined && nextSlice(slices, cost).done !== true) {
+          this.#turns.spend(cost.steps);
           continue;
         }
       } catch (error) {

@@ -3,7 +3,7 @@
  * counts against it, and what does not fit goes on in later turns. Small requests and pings pass in
  * between.
  */
-import { AWAIT_BUDGET } from '../../../core/base/slices.ts';
+import { AWAIT_BUDGET, nextSlice } from '../../../core/base/slices.ts';
 import type { Slices } from '../../../core/base/slices.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Config } from '../config/config.ts';
@@ -80,22 +80,25 @@ export class Turns {
    * `ended` without a result. Neither callback may throw.
    */
   run<T>(slices: Slices<T>, failed: (error: unknown) => void, ended?: (result?: T) => void): void {
-    let steps = 0;
+    const cost = { steps: 0 };
+    let metered = 0;
     let isLong = false;
     const meter = this.meter();
     const advance = (): void => {
       let result: T | undefined;
       try {
-        let next = slices.next();
-        for (; next.done !== true; next = slices.next()) {
-          const mayGoOn = meter(next.value);
-          steps += next.value;
-          if (!isLong && steps > LONG_TURNS * this.#config.turnStepsMax) {
+        let next = nextSlice(slices, cost);
+        for (; next.done !== true; next = nextSlice(slices, cost)) {
+          const mayGoOn =
+            meter(cost.steps - metered) && (next.value !== AWAIT_BUDGET || !this.isSpent);
+          metered = cost.steps;
+          if (!isLong && cost.steps > LONG_TURNS * this.#config.turnStepsMax) {
             isLong = true;
             if (this.#long.push(advance) > 1) return;
           }
           if (!mayGoOn) return this.later(advance);
         }
+        if (cost.steps > metered) this.spend(cost.steps - metered);
         result = next.value;
       } catch (error) {
         failed(error);

@@ -16,6 +16,8 @@ export class SegmentCache {
   /** By id and key, the least recently used first. */
   readonly #segments = new Map<string, Uint8Array>();
   readonly #pins = new Set<Pin>();
+  /** The segments that nobody has checked yet, each with its check. */
+  readonly #unchecked = new WeakMap<Uint8Array, (segment: Uint8Array) => boolean>();
   #bytes = 0;
   #isEvictionDue = false;
 
@@ -33,15 +35,28 @@ export class SegmentCache {
     const segment = this.#segments.get(name);
     if (segment === undefined) return undefined;
     this.#segments.delete(name);
+    if (this.#unchecked.get(segment)?.(segment) === false) {
+      this.#bytes -= segment.length;
+      return undefined;
+    }
+    this.#unchecked.delete(segment);
     this.#segments.set(name, segment);
     return segment;
   }
 
-  set(key: Key, id: SegmentId, segment: Uint8Array): void {
+  /** If `isSound` is given, the first `get` calls it, and drops a segment that fails. */
+  set(
+    key: Key,
+    id: SegmentId,
+    segment: Uint8Array,
+    isSound?: (segment: Uint8Array) => boolean,
+  ): void {
     if (this.get(key, id) !== undefined) return;
     // A view would keep all of its buffer alive.
     const isView = segment.length < segment.buffer.byteLength;
-    this.#segments.set(id + key, isView ? new Uint8Array(segment) : segment);
+    const own = isView ? new Uint8Array(segment) : segment;
+    this.#segments.set(id + key, own);
+    if (isSound !== undefined) this.#unchecked.set(own, isSound);
     this.#bytes += segment.length;
     this.#evictSoon();
   }

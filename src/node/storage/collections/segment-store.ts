@@ -206,10 +206,10 @@ export class SegmentStore {
     const missing = added.find((id) => this.#cache.get(key, id) === undefined);
     if (missing !== undefined) throw new MissingSegment(missing);
     const removed = [...before].filter((id) => !after.has(id));
-    // Reads and messages that are under way may still name them.
-    if (row !== undefined) for (const id of removed) this.#load(key, id);
-    if (removed.length > 0) this.#merges.forget(key);
     const prefix = prefixOf(digest, place.name);
+    // Reads and messages that are under way may still name them.
+    if (row !== undefined) for (const id of removed) this.#keepReplaced(key, prefix, id);
+    if (removed.length > 0) this.#merges.forget(key);
     for (const id of added) memtable.putSegment(prefix + id, this.#cache.get(key, id)!);
     for (const id of removed) memtable.putSegment(prefix + id, 'removed');
     this.#lastAdded.delete(key);
@@ -229,6 +229,17 @@ export class SegmentStore {
     const stored = this.#stored(this.#nameOf(key), id);
     if (stored !== undefined) this.#cache.set(key, id, stored);
     return stored;
+  }
+
+  /** Few replaced segments are read again, so each is checked only then. */
+  #keepReplaced(key: Key, prefix: string, id: SegmentId): void {
+    if (this.#cache.get(key, id) !== undefined) return;
+    const { digest, memtable, storage } = this.#dependencies;
+    const buffered = memtable.segment(prefix + id);
+    const segment = isBytes(buffered)
+      ? buffered
+      : storage.get('segments', bytesOfString(prefix + id));
+    if (segment) this.#cache.set(key, id, segment, (it) => segmentIdOf(digest.md5, it) === id);
   }
 
   #cold(key: Key, id: SegmentId, { record, prefetched }: Reader): ColdSegment {

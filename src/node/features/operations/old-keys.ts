@@ -1,0 +1,48 @@
+/** Tells operators of the typed keys that have grown slow by their many writers (RULES T4). */
+import type { Key } from '../../../core/base/ids.ts';
+import { knob } from '../../../core/base/knobs.ts';
+import type { Knob } from '../../../core/base/knobs.ts';
+import type { NodeBasics } from '../../runtime/capability/capability.ts';
+
+type Dependencies = Pick<NodeBasics, 'clock' | 'shownKey' | 'trace'>;
+
+export const QUIET_WRITERS_MAX: Knob = knob('oldKeys.writers', 1000, [1, 3]);
+/** So many keys are noted, the first that are written. */
+const KEYS_MAX = knob('oldKeys.noted', 5, [1]);
+/** A key is noted for this long after its last write here. */
+const NOTED_MS = 3_600_000;
+
+export class OldKeys {
+  readonly #dependencies: Dependencies;
+  readonly #keys = new Map<Key, { readonly writers: number; readonly atMs: number }>();
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  written(key: Key, writers: number): void {
+    if (writers <= QUIET_WRITERS_MAX.value) return;
+    const { clock, trace } = this.#dependencies;
+    this.#forgetIdle();
+    if (!this.#keys.has(key)) {
+      if (this.#keys.size >= KEYS_MAX.value) return;
+      trace.log('warn', 'record.old', { key, writers });
+    }
+    this.#keys.set(key, { writers, atMs: clock.monotonicMs() });
+  }
+
+  notes(): readonly string[] {
+    this.#forgetIdle();
+    return [...this.#keys].map(
+      ([key, { writers }]) =>
+        `the key ${this.#dependencies.shownKey(key) ?? 'that the log names (record.old)'} has ` +
+        `${writers} writers, which slow every command on it: move its content to a new name, ` +
+        'or use a strong counter; DEL removes no writers',
+    );
+  }
+
+  #forgetIdle(): void {
+    const nowMs = this.#dependencies.clock.monotonicMs();
+    for (const [key, { atMs }] of this.#keys) if (nowMs - atMs >= NOTED_MS) this.#keys.delete(key);
+  }
+}
