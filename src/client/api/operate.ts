@@ -8,6 +8,7 @@ import type { OperateOptions } from '../calls/options.ts';
 import type { BuildRequest, Executor, Timed } from './executor.ts';
 import { expected } from './requests.ts';
 import { ranked } from './stamps.ts';
+import type { Stamp } from './stamps.ts';
 
 /** `isRead`: the commands change nothing, so they may be sent again whatever became of them. */
 export const operate = async (
@@ -35,14 +36,21 @@ export const sendCommands = async (
   const request = { type: 'operate', ...operation, r, w, dw, scope } as const;
   const stamped = kind === 'stamped';
   let id: Pick<OperateRequest, 'putId' | 'writtenAt' | 'stamped'> | undefined;
+  const { stamps } = executor;
+  const identify = ({ atMs, rank }: Stamp): void => {
+    id = { putId: ranked(hexOf(executor.random.bytes(8)), rank), writtenAt: atMs, stamped };
+  };
+  if (stamped) stamps.defer(request, identify);
   const build: BuildRequest = (timeoutMs, attempt) => {
-    if (!id && (stamped || (kind !== 'read' && executor.isStrong(key)))) {
-      const { atMs, rank } = executor.stamps.next(key);
-      id = { putId: ranked(hexOf(executor.random.bytes(8)), rank), writtenAt: atMs, stamped };
-    }
+    if (stamped) stamps.stampAll();
+    else if (!id && kind !== 'read' && executor.isStrong(key)) identify(stamps.next(key));
     return { timeoutMs, ...request, ...(id && { ...id, attempt }) };
   };
-  const reply = await executor.run(build, timed, { key, isUnrepeatable: kind === 'write' });
-  const { results, node, degraded } = expected(reply, 'operated');
-  return { results, node, degraded };
+  try {
+    const reply = await executor.run(build, timed, { key, isUnrepeatable: kind === 'write' });
+    const { results, node, degraded } = expected(reply, 'operated');
+    return { results, node, degraded };
+  } finally {
+    stamps.forget(request);
+  }
 };

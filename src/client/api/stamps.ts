@@ -22,6 +22,8 @@ const RANK_MAX = 0xffff;
 /** `rank` orders the writes that share a time, from 1 on; it is 0 if the time is not shared. */
 export type Stamp = { readonly atMs: number; readonly rank: number };
 
+type Write = { readonly key: Key };
+
 /** The put id of a write with this rank, made of random hex digits. */
 export const ranked = (random: string, rank: number): PutId =>
   putId(rank === 0 ? random : rank.toString(16).padStart(4, '0') + random.slice(4));
@@ -34,6 +36,8 @@ export class Stamps {
   #nowMs = 0;
   /** The last times of keys written in this millisecond or ahead of it. */
   readonly #last = new Map<Key, Stamp>();
+  /** Writes without a stamp yet, in the order in which they began, and what takes each stamp. */
+  #unstamped = new Map<Write, (stamp: Stamp) => void>();
 
   constructor(clock: Pick<Clock, 'wallMs' | 'monotonicMs'>) {
     this.#clock = clock;
@@ -58,6 +62,24 @@ export class Stamps {
     const movedMs = wallMs - this.#clock.monotonicMs() - this.#originMs;
     if (Math.round(movedMs / aheadMs) === 1) return Math.floor(wallMs);
     return Math.floor(wallMs + aheadMs - (movedMs < -SET_BACK_MS ? movedMs : 0));
+  }
+
+  /** A write gets its stamp only at `stampAll`, when a node has told what time it is. */
+  defer(write: Write, take: (stamp: Stamp) => void): void {
+    this.#unstamped.set(write, take);
+  }
+
+  /** Call it when a write has ended, since it may never have been sent. */
+  forget(write: Write): void {
+    this.#unstamped.delete(write);
+  }
+
+  /** Call it before any write is sent, since that one may overtake others that wait for room. */
+  stampAll(): void {
+    if (this.#unstamped.size === 0) return;
+    for (const [{ key }, take] of this.#unstamped) take(this.next(key));
+    // Not cleared, which would keep old writes alive (core/number-map.ts).
+    this.#unstamped = new Map();
   }
 
   next(key: Key): Stamp {

@@ -17,8 +17,6 @@ export class Writer {
   readonly #executor: Executor;
   readonly #session: Session | undefined;
   readonly #stamps: Stamps;
-  /** Puts without a time yet, in the order they began. */
-  #untimed = new Map<NewPut, PutOptions>();
 
   constructor(executor: Executor, session: Session | undefined) {
     this.#executor = executor;
@@ -72,21 +70,18 @@ export class Writer {
       traceparent,
       ...timesOf(options, 0),
     };
-    this.#untimed.set(put, options);
+    this.#stamps.defer(put, ({ atMs, rank }) => {
+      Object.assign(put, timesOf(options, atMs));
+      // A strong key needs the true time to recognise a repeat (S5), and orders no write by it.
+      if (this.#executor.isStrong(key)) Object.assign(put, { writtenAt: atMs });
+      if (rank > 0) Object.assign(put, { putId: ranked(put.putId, rank) });
+    });
     return put;
   }
 
   /** Makes one try of a put. Its time is set only now, when a node has told us what time it is. */
   tryOf(put: NewPut, timeoutMs: number, attempt: number): PutRequest {
-    for (const [each, options] of this.#untimed) {
-      const { atMs, rank } = this.#stamps.next(each.key);
-      Object.assign(each, timesOf(options, atMs));
-      // A strong key needs the true time to recognise a repeat (S5), and orders no write by it.
-      if (this.#executor.isStrong(each.key)) Object.assign(each, { writtenAt: atMs });
-      if (rank > 0) Object.assign(each, { putId: ranked(each.putId, rank) });
-    }
-    // Not cleared, which would keep old puts alive (core/number-map.ts).
-    this.#untimed = new Map();
+    this.#stamps.stampAll();
     return { timeoutMs, attempt, ...put };
   }
 
@@ -96,8 +91,7 @@ export class Writer {
       const more = { key: put.key, earlier };
       return this.applied(put, await this.#executor.run(build, options, more));
     } finally {
-      // It may never have been sent.
-      this.#untimed.delete(put);
+      this.#stamps.forget(put);
     }
   }
 

@@ -1,5 +1,8 @@
 /** The times a client writes at, by a clock that is right, wrong, set, or on a machine that slept. */
 import * as assert from 'node:assert/strict';
+import { systemClock } from '../../../src/adapters/system-clock.ts';
+import { systemRandom } from '../../../src/adapters/system-random.ts';
+import { Client } from '../../../src/client/api/client.ts';
 import { Stamps } from '../../../src/client/api/stamps.ts';
 import { keyOfText } from '../../../src/core/base/ids.ts';
 import { suite } from '../../suite.ts';
@@ -117,6 +120,23 @@ stamps('a machine that slept, and its ticks with it, knows the time when it wake
     clock.nowMs += 8 * HOUR_MS;
     assert.equal(times.nowMs(), 18 * HOUR_MS);
   }
+});
+
+stamps('a set that is sent ahead of an earlier one still has the later stamp', async () => {
+  const builds = [];
+  const request = (build, ended) => {
+    builds.push(() => {
+      queueMicrotask(() => ended({ type: 'closed' }));
+      return build();
+    });
+    return { cancel: () => undefined };
+  };
+  const transport = { request, problem: () => undefined, close: () => undefined };
+  const db = new Client(transport, { clock: systemClock, random: systemRandom });
+  const sets = Promise.allSettled([db.set('k', 'first'), db.set('k', 'last')]);
+  const [last, first] = builds.toReversed().map((build) => build());
+  assert.ok(first.writtenAt < last.writtenAt);
+  await sets;
 });
 
 stamps.run();
