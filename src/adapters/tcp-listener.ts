@@ -34,7 +34,7 @@ export type TcpListener = {
   renewTls(tls: TlsMaterial): void;
   /** Open connections go on. */
   stopAccepting(): void;
-  /** Resolves when all connections are gone. Those that take over `withinMs` are cut. */
+  /** Resolves when all connections are gone. They get `withinMs`, and at least `closeTimeoutMs`. */
   close(withinMs: number): Promise<void>;
 };
 
@@ -44,8 +44,6 @@ const REFUSED_MAX = 16;
 const COPIED_BYTES = 256;
 /** The memory of a slow client's replies is freed in steps of about this size. */
 const BATCH_BYTES = 1024 * 1024;
-/** The least time for all connections to close when the node stops. */
-const LEAVE_TIMEOUT_MS = 500;
 
 /** Rejects with the system's error if it cannot listen there. */
 export const openTcpListener = async (options: TcpListenerOptions): Promise<TcpListener> => {
@@ -76,7 +74,7 @@ export const openTcpListener = async (options: TcpListenerOptions): Promise<TcpL
     stopAccepting,
     close: async (withinMs) => {
       stopAccepting();
-      const ms = Math.max(withinMs, LEAVE_TIMEOUT_MS);
+      const ms = Math.max(withinMs, limits.closeTimeoutMs);
       const cut = setTimeout(() => sockets.forEach((each) => each.destroy()), ms);
       await closed;
       clearTimeout(cut);

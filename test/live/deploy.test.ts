@@ -79,7 +79,9 @@ deploy('pipelines that a stopping node has read run whole', async () => {
 });
 
 deploy('a client that reads late, and writes first, still gets its replies', async () => {
-  await using cluster = await startNodes(1, { config: { links: { closeTimeoutMs: 60_000 } } });
+  await using cluster = await startNodes(1, {
+    config: { drainTimeoutMs: 1000, links: { closeTimeoutMs: 60_000 } },
+  });
   const [node] = cluster.nodes;
   await node.client().set('large', 'x'.repeat(200_000));
   const socket = dial({
@@ -89,6 +91,7 @@ deploy('a client that reads late, and writes first, still gets its replies', asy
   });
   socket.write(encoded('GET large') + encoded('INCR n'));
   await once(socket, 'readable');
+  await eventually('it has counted', async () => (await node.client().get('n')).text() === '1');
   const stopped = node.stop();
   for (const ms of [1500, 100]) {
     await sleep(ms);

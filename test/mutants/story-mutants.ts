@@ -563,6 +563,11 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   },
   // Seeds promise no order among requests that are under way together.
   {
+    name: 'sets that are stamped in the order of their sending (T7)',
+    changes: [['src/client/api/operate', 'stamps.stampAll()', 'id ?? identify(stamps.next(key))']],
+    story: ['test/client/api/stamps', 'sent ahead'],
+  },
+  {
     name: 'a get that overtakes an operation in its stages (A24)',
     changes: [['src/node/clients/client-api/client-handler', 'stages.flushOperations();', ';']],
     story: ['test/sim/stage-stories', 'in the order in which they came'],
@@ -580,7 +585,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   },
   {
     name: 'a stop that destroys replies on their way (D6)',
-    changes: [['src/adapters/tcp-listener', 'Math.max(withinMs,', 'Math.max(0,']],
+    changes: [['src/adapters/tcp-listener', 'Math.max(withinMs, limits.closeTimeoutMs)', '500']],
     story: ['test/live/deploy', 'reads late'],
   },
   // A command that is dropped with its connection has an unknown outcome.
