@@ -133,6 +133,8 @@ const serve = async ({ name: key, build, steps }: Case): Promise<readonly Served
       const stallMs = Math.max(...(await probes.take(nodes)));
       console.error(`  ${command}: ${figure(tookMs)} ms, stalled ${figure(stallMs)} ms, ${answer}`);
       rows.push({ key, bytes: bundle.length, command, tookMs, stallMs, answer });
+      // The later steps expect this one to have been applied.
+      if (answer !== 'right') break;
     }
     return rows;
   } finally {

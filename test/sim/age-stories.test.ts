@@ -96,6 +96,11 @@ age('each deploy that kills the nodes adds two writers, and no increment is lost
   ]);
 });
 
+age('clean deploys add no writer', () => {
+  const writers = [...deployed(3, 'stop')].map((it) => it.writers);
+  assert.deepEqual(writers, [2, 2, 2]);
+});
+
 /** The default times of reaping, with a second for each minute. */
 const SCALED = {
   replica: { ...DEFAULT_CONFIG.replica, retryHorizonMs: 60_000, writtenAtAheadMs: 10_000 },
