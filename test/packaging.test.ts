@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
-import { CLIENT_BUNDLE } from '../src/build/client-bundle.ts';
+import { CLIENT_BUNDLE, smallCbor } from '../src/build/client-bundle.ts';
 import { NODE_FLAGS } from '../src/cli/run/node-flags.ts';
 import { MAIN } from './launch.ts';
 import { suite } from './suite.ts';
@@ -143,6 +143,7 @@ const MINIFIED = {
   'dist/client/coterie.js': {
     entryPoints: ['dist/src/client/browser.js'],
     alias: CLIENT_BUNDLE.alias,
+    plugins: [smallCbor],
   },
 };
 

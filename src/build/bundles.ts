@@ -2,7 +2,7 @@
 import { readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
-import { CLIENT_BUNDLE, CLIENT_ENTRIES } from './client-bundle.ts';
+import { CLIENT_BUNDLE, CLIENT_ENTRIES, smallCbor } from './client-bundle.ts';
 import { writeCommonJs } from './commonjs.ts';
 import { declarationsOf } from './declarations.ts';
 
@@ -35,6 +35,7 @@ writeFileSync(
 await build({
   ...CLIENT_BUNDLE,
   entryPoints: ['dist/src/client/browser.js'],
+  plugins: [...CLIENT_BUNDLE.plugins, smallCbor],
   minify: true,
   outfile: 'dist/client/coterie.js',
 });

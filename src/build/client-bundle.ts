@@ -21,6 +21,15 @@ const compiledChart: Plugin = {
     }),
 };
 
+/** Gives web pages a small codec in place of cbor-x. */
+export const smallCbor: Plugin = {
+  name: 'small CBOR',
+  setup: (build) =>
+    build.onLoad({ filter: /wire[\\/]cbor\.js$/ }, () => ({
+      contents: "export * from '../client/small-cbor.js';",
+    })),
+};
+
 export const CLIENT_BUNDLE = {
   bundle: true,
   format: 'esm',

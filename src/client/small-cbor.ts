@@ -1,5 +1,5 @@
 /**
- * CBOR for the browser bundle, in place of wire/cbor.ts (`browser` in package.json): cbor-x would
+ * CBOR for the browser bundle, in place of wire/cbor.ts (build/client-bundle.ts): cbor-x would
  * add 10 kB gzipped, and generates code at run time. It writes the bytes that cbor-x writes and
  * reads what cbor-x reads, or it throws.
  *
