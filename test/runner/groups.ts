@@ -160,6 +160,7 @@ export const GROUPS: Readonly<Record<string, Group>> = {
 /** The slowest kinds start first, so that no core idles while a last slow file runs. */
 const SLOWEST_FIRST: readonly string[] = [
   'browser/inspector',
+  'upgrade/old-clients',
   'upgrade/',
   'interop/',
   'browser/',

@@ -71,10 +71,12 @@ if (options.dir === undefined && (filters.length === 0 || names.some(needsFullBu
 // The exit handler of run-file.ts then ends the tests that still run.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
 
-// Here the files keep what they share, such as the builds of releases.
-const runDir = mkdtempSync(join(tmpdir(), 'coterie-run-'));
-process.env['TEST_RUN_DIR'] = runDir;
-process.on('exit', () => rmSync(runDir, { recursive: true, force: true }));
+// Here the files keep what they share, such as the builds of releases. A caller may bring its own.
+if (process.env['TEST_RUN_DIR'] === undefined) {
+  const runDir = mkdtempSync(join(tmpdir(), 'coterie-run-'));
+  process.env['TEST_RUN_DIR'] = runDir;
+  process.on('exit', () => rmSync(runDir, { recursive: true, force: true }));
+}
 
 const secondsSince = (startMs: number): string => ((performance.now() - startMs) / 1000).toFixed(1);
 const results = new Map<string, FileResult>();
