@@ -231,8 +231,9 @@ stories('a node says how long its disk has not answered, until it does', () => {
   assert.equal(notes(), '');
 });
 
-stories('a node without a free thread says so, leaves puts to the others, and lives on', () => {
-  const { world, ask, put } = cluster();
+/** Fills the thread pool of each node in turn, and returns what an INCR gets meanwhile. */
+const countsWithoutThreads = (config) => {
+  const { world, ask, put } = cluster(3, 1, config);
   const counts = [];
   for (const [at, { disk, node }] of world.hosts.entries()) {
     disk.faults.isPoolBusy = true;
@@ -246,7 +247,13 @@ stories('a node without a free thread says so, leaves puts to the others, and li
     world.clock.advance(5000);
     assert.equal(codeOf(put(at, 'after', { w: 3, dw: 3 })), 'applied');
   }
-  assert.deepEqual(counts.toSorted(), [1, 2, 'OVERLOADED'], 'the first owner is not passed over');
+  return counts.toSorted();
+};
+
+stories('a node without a free thread says so, leaves puts to the others, and lives on', () => {
+  const counts = countsWithoutThreads({ asideFactor: 0 });
+  assert.deepEqual(counts, [1, 2, 'OVERLOADED'], 'the first owner is not passed over');
+  assert.deepEqual(countsWithoutThreads({}), [1, 2, 3], 'unless it has stepped aside');
 });
 
 stories('a start that waits for a thread is no stall', () => {
