@@ -5,14 +5,16 @@
  *   app.use(session({ store: new CoterieStore(connect('ws://127.0.0.1:7400')), … }));
  *
  * A session lives as long as its cookie, or `ttlMs` if the cookie names no end; each request that
- * touches it restarts that time. `set` and `destroy` come after what is stored, whatever the clocks
- * say, and `touch` beats neither. If two servers change a session at once, the later one by the
- * clocks wins.
+ * touches it restarts that time, unless that would gain little. `set` and `destroy` come after what
+ * is stored, whatever the clocks say, and `touch` beats neither. If two servers change a session at
+ * once, the later one by the clocks wins.
  */
 import { CoterieError } from '../core/base/errors.ts';
 import { isDate } from '../core/base/realms.ts';
 import type { Client } from './api/client.ts';
+import type { Values } from './calls/values.ts';
 import { json } from './datatypes/codecs.ts';
+import { Newest } from './datatypes/newest.ts';
 import { CLOCK_SKEW_MS_MAX, orderedWritesOf, READ_NEWEST, lastWriteMs } from './ordered-writes.ts';
 
 /** The part of express-session used here. */
@@ -31,6 +33,11 @@ export type SessionStoreOptions = {
   readonly prefix?: string | undefined;
   /** Lifetime of sessions whose cookie lasts until the browser is closed, ms; default one day. */
   readonly ttlMs?: number | undefined;
+  /**
+   * A touch is skipped if it would add less than this, ms, and less than a hundredth of the
+   * session's lifetime. Default: a minute. With 0, every touch writes.
+   */
+  readonly touchAfterMs?: number | undefined;
 };
 
 export type SessionStore = {
@@ -40,9 +47,19 @@ export type SessionStore = {
   destroy(sid: string, done?: (error?: unknown) => void): void;
 };
 
+type Stored = { readonly savedAtMs: number; readonly session: SessionData };
+/** What the last read of a session showed. It is empty until a read has found the session. */
+type LastRead = { cookie?: string | undefined; expiresAtMs?: number | undefined };
+
 const DAY_MS = 86_400_000;
+const TOUCH_AFTER_MS = 60_000;
+/** The touch of a session that was forgotten during its request costs one more read. */
+const LAST_READS_MAX = 10_000;
 /** Touching a session keeps `savedAtMs`, so that it never wins over a save it has not seen. */
-const codec = json<{ readonly savedAtMs: number; readonly session: SessionData }>();
+const codec = json<Stored>();
+
+const withoutExpires = ({ cookie }: SessionData): string =>
+  JSON.stringify(cookie, (name, value: unknown) => (name === 'expires' ? undefined : value));
 
 /** The store class for your copy of express-session. It does not close `client`. */
 export const coterieStore = <S extends object>(
@@ -57,22 +74,29 @@ const storeOn = ({
     readonly #client: Client;
     readonly #prefix: string;
     readonly #ttlMs: number;
+    readonly #touchAfterMs: number;
+    readonly #lastReads = new Newest<string, LastRead>(LAST_READS_MAX);
 
-    constructor(client: Client, { prefix = 'session:', ttlMs = DAY_MS }: SessionStoreOptions = {}) {
+    constructor(
+      client: Client,
+      {
+        prefix = 'session:',
+        ttlMs = DAY_MS,
+        touchAfterMs = TOUCH_AFTER_MS,
+      }: SessionStoreOptions = {},
+    ) {
       super();
       this.#client = client;
       this.#prefix = prefix;
       this.#ttlMs = ttlMs;
+      this.#touchAfterMs = touchAfterMs;
     }
 
     get(sid: string, done: (error: unknown, session?: SessionData | null) => void): void {
-      this.#client
-        .get(this.#prefix + sid, READ_NEWEST)
-        .then((read) => read.decoded(codec)[0]?.session ?? null)
-        .then(
-          (session) => done(undefined, session),
-          (error: unknown) => done(error),
-        );
+      this.#read(sid).then(
+        ({ stored }) => done(undefined, stored?.session ?? null),
+        (error: unknown) => done(error),
+      );
     }
 
     set(sid: string, session: SessionData, done?: (error?: unknown) => void): void {
@@ -80,16 +104,22 @@ const storeOn = ({
       const copy = JSON.parse(JSON.stringify(session)) as SessionData;
       const valueAt = (savedAtMs: number) => codec.encode({ savedAtMs, session: copy });
       const write = { type: 'put', valueAt, ttlMs: this.#lifeMs(session) } as const;
-      settled(orderedWritesOf(this.#client).write(this.#prefix + sid, write), done);
+      settled(
+        this.#write(sid, (key) => orderedWritesOf(this.#client).write(key, write)),
+        done,
+      );
     }
 
     /** Extends the stored session after a request that changed nothing. */
     touch(sid: string, session: SessionData, done?: (error?: unknown) => void): void {
-      settled(this.#renew(this.#prefix + sid, session), done);
+      settled(this.#renew(sid, session), done);
     }
 
     destroy(sid: string, done?: (error?: unknown) => void): void {
-      settled(orderedWritesOf(this.#client).write(this.#prefix + sid, { type: 'delete' }), done);
+      settled(
+        this.#write(sid, (key) => orderedWritesOf(this.#client).write(key, { type: 'delete' })),
+        done,
+      );
     }
 
     #lifeMs({ cookie }: SessionData): number {
@@ -99,10 +129,37 @@ const storeOn = ({
       return Math.max(1, Math.ceil(Number.isNaN(leftMs) ? this.#ttlMs : leftMs));
     }
 
-    async #renew(key: string, session: SessionData): Promise<void> {
-      const read = await this.#client.get(key, READ_NEWEST);
+    async #read(
+      sid: string,
+    ): Promise<{ read: Values; stored: Stored | undefined; last: LastRead }> {
+      // The entry is taken first, so a write that deletes it meanwhile discards this read too.
+      const last = this.#lastReads.get(sid) ?? {};
+      this.#lastReads.set(sid, last);
+      const read = await this.#client.get(this.#prefix + sid, READ_NEWEST);
       const [stored] = read.decoded(codec);
-      if (stored === undefined) return;
+      last.cookie = stored?.session && withoutExpires(stored.session);
+      last.expiresAtMs = read.expiresAtMs;
+      return { read, stored, last };
+    }
+
+    /** Forgets the reads that began before the write, or during it. */
+    #write(sid: string, write: (key: string) => Promise<unknown>): Promise<unknown> {
+      this.#lastReads.delete(sid);
+      return write(this.#prefix + sid).finally(() => this.#lastReads.delete(sid));
+    }
+
+    #maySkipTouch(last: LastRead | undefined, session: SessionData): boolean {
+      if (last?.expiresAtMs === undefined || last.cookie !== withoutExpires(session)) return false;
+      const lifeMs = this.#lifeMs(session);
+      const gainMs = this.#client.nowMs() + lifeMs - last.expiresAtMs;
+      return gainMs >= 0 && gainMs < Math.min(this.#touchAfterMs, lifeMs / 100);
+    }
+
+    async #renew(sid: string, session: SessionData): Promise<void> {
+      if (this.#maySkipTouch(this.#lastReads.get(sid), session)) return;
+      const { read, stored, last } = await this.#read(sid);
+      // Another request may have renewed it since this one began.
+      if (stored === undefined || this.#maySkipTouch(last, session)) return;
       const nowMs = this.#client.nowMs();
       // Every save or delete that has seen this session is dated after `lastWriteMs`.
       const savedAtMs = Math.min(stored.savedAtMs, lastWriteMs(read, nowMs));
@@ -111,7 +168,9 @@ const storeOn = ({
       const writtenAtMs = Math.max(savedAtMs, nowMs - CLOCK_SKEW_MS_MAX);
       const options = { ifContext: true, context: read.context, ttlMs: this.#lifeMs(session) };
       try {
-        await this.#client.put(key, codec.encode(renewed), { ...options, writtenAtMs });
+        await this.#write(sid, (key) =>
+          this.#client.put(key, codec.encode(renewed), { ...options, writtenAtMs }),
+        );
       } catch (error) {
         // Another request changed the session meanwhile, which extended it too.
         if (!(error instanceof CoterieError && error.code === 'CONDITION_NOT_MET')) throw error;

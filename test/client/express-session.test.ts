@@ -15,13 +15,14 @@ const DAY_MS = 86_400_000;
 type Session = SessionData & { readonly user?: string | null; readonly count?: number };
 
 /** An application server that uses the node `at`, with a clock that is `skewMs` ahead. */
-const serverOf = (cluster: Simulated, at = 0, skewMs = 0) => {
-  const { client, clock, puts } = cluster.connect(at, skewMs);
-  const store = new (coterieStore({ Store: class {} }))(client);
+const serverOf = (cluster: Simulated, at = 0, skewMs = 0, options = {}) => {
+  const { client, clock, puts, link } = cluster.connect(at, skewMs);
+  const store = new (coterieStore({ Store: class {} }))(client, options);
   return {
     client,
     clock,
     puts,
+    link,
     get: () => promisify(store.get.bind(store))('a') as Promise<Session | null>,
     set: (session: Session) => promisify(store.set.bind(store))('a', session),
     touch: (session: Session) => promisify(store.touch.bind(store))('a', session),
@@ -30,6 +31,7 @@ const serverOf = (cluster: Simulated, at = 0, skewMs = 0) => {
 };
 
 const cookie = {};
+const ALWAYS = { touchAfterMs: 0 };
 
 sessions('a cookie that lasts until the browser is closed gives the session a day', () =>
   simulated(async (cluster) => {
@@ -98,7 +100,7 @@ sessions('a touch beats neither a set nor a destroy by a clock that is behind', 
   let siblings = 0;
   for (const change of ['set', 'destroy'] as const) {
     await simulated(async (cluster) => {
-      const [ahead, behind] = [serverOf(cluster, 0, 2000), serverOf(cluster, 1, -2000)];
+      const [ahead, behind] = [serverOf(cluster, 0, 2000, ALWAYS), serverOf(cluster, 1, -2000)];
       for (let lateMs = -4; lateMs <= 4; lateMs += 0.5) {
         await ahead.set({ cookie, user: 'alice' });
         await Promise.all([
@@ -127,7 +129,7 @@ sessions('a touch renews the cookie that is stored, and nothing else', () =>
 
 sessions('a touch counts as old as the save that it renews, or as can be retried', () =>
   simulated(async (cluster) => {
-    const { clock, set, touch, puts } = serverOf(cluster);
+    const { clock, set, touch, puts } = serverOf(cluster, 0, 0, ALWAYS);
     await set({ cookie });
     clock.skewMs += 7000;
     await touch({ cookie });
@@ -160,6 +162,97 @@ sessions('with one owner left, nothing is read from it and nothing is written', 
     }
     assert.deepEqual(puts, []);
   }, 5),
+);
+
+sessions(
+  'a view is one read, until it would add a hundredth of the lifetime or a minute',
+  async () => {
+    for (const [lifeMs, dueMs] of [
+      [100_000, 1000],
+      [DAY_MS, 60_000],
+    ]) {
+      await simulated(async (cluster) => {
+        const { clock, link, get, set, touch } = serverOf(cluster);
+        const session = () => ({ cookie: { expires: new Date(clock.wallMs() + lifeMs) } });
+        const { send } = link;
+        const viewAfter = async (ms) => {
+          const sent = [];
+          link.send = (request, reply) => (sent.push(request.type), send(request, reply));
+          clock.skewMs += ms;
+          await get();
+          await touch(session());
+          return sent.join(' ');
+        };
+        await set(session());
+        assert.equal(await viewAfter(dueMs - 200), 'get');
+        assert.equal(await viewAfter(200), 'get get put');
+        assert.equal(await viewAfter(0), 'get');
+        await serverOf(cluster, 1).destroy();
+        assert.equal(await get(), null);
+      });
+    }
+  },
+);
+
+sessions('a touch that changes the cookie or shortens the session is written', () =>
+  simulated(async (cluster) => {
+    const { clock, get, set, touch } = serverOf(cluster);
+    const endIn = (ms) => new Date(clock.wallMs() + ms).toISOString();
+    for (const [lifeMs, more] of [
+      [DAY_MS, { secure: true }],
+      [DAY_MS - 500, {}],
+    ]) {
+      await set({ cookie: { expires: endIn(DAY_MS) } });
+      await get();
+      const next = { cookie: { expires: endIn(lifeMs), ...more } };
+      await touch(next);
+      assert.deepEqual(await get(), next);
+    }
+  }),
+);
+
+sessions('no touch is skipped for a read that a write has outdated', async () => {
+  const [long, brief] = [{ cookie: { maxAge: DAY_MS } }, { cookie: { maxAge: 5000 } }];
+  for (const write of ['set', 'touch', 'destroy']) {
+    for (const read of ['before', 'around', 'during']) {
+      await simulated(async (cluster) => {
+        const server = serverOf(cluster);
+        const { link, get, set, touch } = server;
+        await set(long);
+        const { send } = link;
+        link.send = (request, reply) => {
+          link.send = send;
+          send(request, (it) => cluster.after(read === 'around' ? 200 : 0).then(() => reply(it)));
+        };
+        if (read === 'before') await get();
+        await Promise.all([
+          read === 'around' && get(),
+          server[write](brief),
+          read === 'during' && get(),
+        ]);
+        if (write === 'destroy') await serverOf(cluster, 1).set(brief);
+        await touch(long);
+        assert.deepEqual(await get(), long, `a read ${read} a ${write}`);
+      });
+    }
+  }
+});
+
+sessions('overlapping views of one session stop writing once it is renewed', () =>
+  simulated(async (cluster) => {
+    const { clock, get, set, touch, puts } = serverOf(cluster);
+    await set({ cookie });
+    clock.skewMs += 60_000;
+    const browse = async (_, tab) => {
+      for (let view = 0; view < 20; view++) {
+        await get();
+        await cluster.after(tab);
+        await touch({ cookie });
+      }
+    };
+    await Promise.all(Array.from({ length: 10 }, browse));
+    assert.ok(puts.length > 1 && puts.length <= 11, `${puts.length} puts`);
+  }),
 );
 
 sessions.run();

@@ -198,7 +198,7 @@ adapters(
     const app = express();
     const store = new Store(client);
     const options = { store, secret: 's', resave: false, saveUninitialized: false };
-    app.use(session({ ...options, cookie: { maxAge: 60_000 } }));
+    app.use(session({ ...options, cookie: { maxAge: 86_400_000 } }));
     app.get('/add', ({ session: visit }, response) => {
       visit['count'] = ((visit['count'] as number | undefined) ?? 0) + 1;
       response.json(visit['count']);
@@ -229,7 +229,12 @@ adapters(
       assert.equal(await alice('/add'), 1);
       assert.equal(await alice('/add'), 2);
       assert.equal(await bob('/add'), 1);
-      assert.equal(await alice('/look'), 2, 'touched, not changed');
+      const { put } = client;
+      let renewals = 0;
+      client.put = (...args) => (renewals++, put.apply(client, args));
+      for (let view = 0; view < 20; view++) assert.equal(await alice('/look'), 2);
+      // express-session changes `originalMaxAge` if the clock ticks while it resets the cookie.
+      assert.ok(renewals < 10, `${renewals} of 20 views wrote the session`);
       assert.equal(await alice('/add'), 3);
       assert.equal(await alice('/end'), 'gone');
       assert.equal(await alice('/look'), 0);

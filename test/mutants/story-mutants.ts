@@ -514,6 +514,11 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     story: ['test/client/api/pairs', 'modify beside delete'],
   },
   {
+    name: 'a touch of a session that is skipped for a read during a write',
+    changes: [['src/client/express-session', '.finally(() => this.#lastReads.delete(sid))', '']],
+    story: ['test/client/express-session', 'a read that a write has outdated'],
+  },
+  {
     name: 'a renewal that drops plain siblings (T11)',
     changes: [['src/core/datatypes/commands/table', '!hasPlainValue(record, nowMs)', 'true']],
     story: ['test/client/api/expiry', 'expire loses no value'],
