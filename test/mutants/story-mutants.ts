@@ -519,6 +519,11 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     story: ['test/client/express-session', 'a read that a write has outdated'],
   },
   {
+    name: 'waiters for a lease that fail one after the other',
+    changes: [['src/client/api/lease', 'queue.wakeBehind(waiter);', ';']],
+    story: ['test/client/api/lease', 'fail together'],
+  },
+  {
     name: 'a renewal that drops plain siblings (T11)',
     changes: [['src/core/datatypes/commands/table', '!hasPlainValue(record, nowMs)', 'true']],
     story: ['test/client/api/expiry', 'expire loses no value'],

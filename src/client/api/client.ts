@@ -120,6 +120,7 @@ export class Client {
       writer: this.#writer,
       setter: this.#setter,
       updater: this.#updater,
+      leaseQueues: new Map(),
     };
     this.#ranges = new Ranges(this.#executor, this.#reader, this.#writer);
     this.#access = {

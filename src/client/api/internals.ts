@@ -1,5 +1,7 @@
 /** The parts of a client on which leases and the stores of Keyv and express-session are built. */
+import type { Key } from '../../core/base/ids.ts';
 import type { Executor } from './executor.ts';
+import type { LeaseQueue } from './lease-queue.ts';
 import type { Reader } from './reader.ts';
 import type { Setter } from './setter.ts';
 import type { Updater } from './updater.ts';
@@ -14,4 +16,5 @@ export type Internals = {
   readonly writer: Writer;
   readonly setter: Setter;
   readonly updater: Updater;
+  readonly leaseQueues: Map<Key, LeaseQueue>;
 };

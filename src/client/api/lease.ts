@@ -17,12 +17,11 @@ import { SIGNED_TIMEOUT_MS_MAX } from '../../wire/client-messages.ts';
 import { checkLeaseOptions } from '../calls/option-checks.ts';
 import type { LeaseOptions, OperationOptions } from '../calls/options.ts';
 import { jitteredMs } from '../transport/operation.ts';
-import type { Executor } from './executor.ts';
 import type { Internals } from './internals.ts';
+import { LeaseQueue, WAIT_BACKOFF } from './lease-queue.ts';
 import { pause } from './pause.ts';
 import { isConflict } from './requests.ts';
 import { mayPass } from './watch-loop.ts';
-import { watchKey } from './watches.ts';
 
 export type Lease = {
   /** A fencing token: it is greater than that of every earlier holder of this key. */
@@ -37,10 +36,6 @@ export type Lease = {
 /** The shares of `ttlMs` after which a write is renewed, and no longer trusted. */
 const RENEWED_AFTER = 1 / 4;
 const TRUSTED_FOR = 3 / 4;
-/** Two tries are as far apart as those of a request after so many failures: up to 200 ms. */
-const WAIT_BACKOFF = 3;
-/** While its watch shows a holder, a waiter still reads this often, since a watch may lag (S9). */
-const SLOW_POLL_MS = 10_000;
 /** A waiter whose grants always come too late must give up, or it would keep all others out. */
 const LATE_GRANTS_MAX = 3;
 /** Timers stop while a machine sleeps, so a holder looks at its clocks this often. */
@@ -73,13 +68,17 @@ export const acquireLease = async (
   // Null, since the check passes over an option that is undefined.
   checkLeaseOptions({ ...options, ttlMs: options?.ttlMs ?? null });
   const { ttlMs, timeoutMs = Infinity, signal } = options;
-  const { executor } = internals;
+  const { executor, leaseQueues } = internals;
   const { clock, random } = executor;
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   const write = writeOfNewHolder(internals, key, ttlMs);
-  let watch: LockWatch | undefined;
+  const waiter = { ...executor.timed({ signal }), deadlineMs };
+  const queue = leaseQueues.get(key) ?? new LeaseQueue(executor, key);
+  leaseQueues.set(key, queue);
+  queue.join(waiter);
   let lateGrants = 0;
   try {
+    if (queue.size > 1 && timeoutMs > 0) await queue.untilTurn(waiter);
     for (let attempt = 1; ; attempt++) {
       try {
         const written = await write('acquire', { signal });
@@ -95,12 +94,14 @@ export const acquireLease = async (
             held: true,
           });
         }
-        watch ??= watchLock(executor, key, signal);
-        await watch.untilFree(Math.min(nowMs + SLOW_POLL_MS, deadlineMs));
+        await queue.untilTurn(waiter);
       } catch (error) {
+        if (!(error instanceof CoterieError)) throw error;
+        if (error.details['strong'] || !(mayTryAgain(error) || signal?.aborted))
+          queue.wakeBehind(waiter);
         const leftMs = deadlineMs - clock.monotonicMs();
         const isOver = leftMs <= 0 || lateGrants >= LATE_GRANTS_MAX;
-        if (!(error instanceof CoterieError) || isOver || !mayTryAgain(error)) throw error;
+        if (isOver || !mayTryAgain(error)) throw error;
         // A majority may be lost for good, so only a wait with a deadline goes on without one.
         if (error.details['strong'] && timeoutMs === Infinity) throw error;
         executor.events.emit({ type: 'retrying', attempt, code: error.code });
@@ -108,7 +109,8 @@ export const acquireLease = async (
       }
     }
   } finally {
-    watch?.end();
+    queue.leave(waiter);
+    if (queue.size === 0) leaseQueues.delete(key);
   }
 };
 
@@ -116,48 +118,9 @@ export const acquireLease = async (
 const mayTryAgain = (error: CoterieError): boolean =>
   error.code === 'RETRY_TOO_OLD' || (error.code !== 'CANCELLED' && mayPass(error));
 
-type LockWatch = {
-  /** Resolves when the lock may be free, and at `latestMs` on the monotonic clock in any case. */
-  untilFree(latestMs: number): Promise<void>;
-  end(): void;
-};
-
-/** A watch that fails for good shows no holder, so its waiter polls at the short interval. */
-const watchLock = (executor: Executor, key: Key, signal: AbortSignal | undefined): LockWatch => {
-  const { clock, random } = executor;
-  const states = watchKey(executor, key, { signal });
-  const waiting = new Set<() => void>();
-  let isHeld = false;
-  let pauses = 0;
-  const wake = (): void => {
-    isHeld = false;
-    for (const end of waiting) end();
-  };
-  const follow = async (): Promise<void> => {
-    for await (const { state } of states) {
-      if (state === 'found') isHeld = true;
-      else wake();
-    }
-  };
-  follow().then(wake, wake);
-  return {
-    untilFree: async (latestMs) => {
-      const leftMs = (): number => Math.max(0, latestMs - clock.monotonicMs());
-      for (;;) {
-        const pauseMs = jitteredMs(random, Math.min(++pauses, WAIT_BACKOFF));
-        if (isHeld) await pause(clock, leftMs(), signal, waiting);
-        // Waiters that wake together spread out, so most see the next holder and send nothing.
-        await pause(clock, Math.min(pauseMs, leftMs()), signal);
-        if (!isHeld || leftMs() < 1 || signal?.aborted) return;
-      }
-    },
-    end: () => void states.return(),
-  };
-};
-
 /** Each write reads first, since an earlier one of unknown outcome may have changed the version. */
 const writeOfNewHolder = (
-  { executor, reader, writer }: Internals,
+  { executor, reader, writer, leaseQueues }: Internals,
   key: Key,
   ttlMs: number,
 ): Write => {
@@ -187,6 +150,8 @@ const writeOfNewHolder = (
             ttlMs,
           });
           if (step === 'acquire') renewal = `${name} ${applied.version}`;
+          // The queue's watch may lag.
+          if (step === 'release') leaseQueues.get(key)?.freed();
           return { version: applied.version!, ageMs };
         } catch (error) {
           if (!isConflict(error)) throw error;

@@ -258,4 +258,114 @@ story('a plain key and wrong options are refused, with nothing written', async (
   assert.deepEqual(puts, []);
 });
 
+story(
+  '100 waiters in two clients take turns in order, for a few requests each',
+  async ({ world, connect }) => {
+    let requests = 0;
+    const clients = [connect(0), connect(1)].map(({ client, link }) => {
+      const { send } = link;
+      link.send = (request, reply) => {
+        requests += 1;
+        send(request, reply);
+      };
+      return client;
+    });
+    const turns = [];
+    let token = 0;
+    const work = async (_, i) => {
+      const lease = await clients[i % 2].lease(KEY, { ttlMs });
+      assert.ok(lease.token > token);
+      token = lease.token;
+      turns.push(i);
+      assert.equal(await lease.release(), true);
+    };
+    await Promise.all(Array.from({ length: 100 }, work));
+    assert.ok(requests < 550, `${requests} requests`);
+    for (const at of [0, 1]) {
+      const own = turns.filter((i) => i % 2 === at);
+      assert.deepEqual(
+        own,
+        own.toSorted((a, b) => a - b),
+      );
+      assert.equal(world.hosts[at].node.status().watches.open, 0);
+    }
+  },
+);
+
+story('a client whose queue never empties leaves turns to another', async ({ connect, after }) => {
+  const [busy, other] = [connect(0).client, connect(1).client];
+  const turns = { busy: 0, other: 0 };
+  const work = async (client, name) => {
+    while (turns.other < 10 && turns.busy < 200) {
+      const lease = await client.lease(KEY, { ttlMs });
+      turns[name] += 1;
+      await after(20);
+      await lease.release();
+      await after(100);
+    }
+  };
+  await Promise.all([
+    ...Array.from({ length: 30 }, () => work(busy, 'busy')),
+    work(other, 'other'),
+  ]);
+  assert.equal(turns.other, 10);
+});
+
+story('a queued waiter keeps its timeout and its signal', async ({ world, connect, after }) => {
+  const { client } = connect(0);
+  const held = await client.lease(KEY, { ttlMs });
+  const startMs = world.clock.nowMs;
+  const abortedIn = (ms) => {
+    const controller = new AbortController();
+    void after(ms).then(() => controller.abort());
+    return { signal: controller.signal };
+  };
+  const ends = [abortedIn(3000), { timeoutMs: 2000 }, abortedIn(1000), { timeoutMs: 0 }].map(
+    (more) =>
+      client
+        .lease(KEY, { ttlMs, ...more })
+        .catch(({ code, details }) => [
+          code,
+          details.held,
+          Math.round((world.clock.nowMs - startMs) / 100),
+        ]),
+  );
+  const last = client.lease(KEY, { ttlMs });
+  assert.deepEqual(await Promise.all(ends), [
+    ['CANCELLED', undefined, 30],
+    ['TIMEOUT', true, 20],
+    ['CANCELLED', undefined, 10],
+    ['TIMEOUT', true, 0],
+  ]);
+  await held.release();
+  assert.ok(await Promise.race([last, after(300)]));
+});
+
+story('a lost lease advances the queue, though nobody releases it', async ({ connect, after }) => {
+  const { client, clock } = connect(0);
+  const [deleted, expired, last] = [60_000, ttlMs, ttlMs].map((ms) =>
+    client.lease(KEY, { ttlMs: ms }),
+  );
+  await deleted;
+  await connect(1).client.delete(KEY);
+  assert.ok(await Promise.race([expired, after(300)]));
+  wakeAfter(clock, ttlMs);
+  assert.ok(await Promise.race([last, after(ttlMs + 500)]));
+});
+
+for (const code of ['QUORUM_NOT_MET', 'FORBIDDEN', 'CANCELLED']) {
+  story(`queued waiters fail together with ${code}`, async ({ connect, after }) => {
+    const { client, link } = connect(0, 0, { retriesMax: 0 });
+    link.send = (_, reply) =>
+      after(50).then(() => reply(failure(code, { strong: code === 'QUORUM_NOT_MET' })));
+    // With a deadline, the first outlasts a missing majority.
+    client.lease(KEY, { ttlMs, timeoutMs: 60_000 }).catch(() => undefined);
+    const ends = Array.from({ length: 100 }, () =>
+      assert.rejects(client.lease(KEY, { ttlMs }), { code }),
+    );
+    if (code === 'CANCELLED') await client.close('now');
+    assert.ok(await Promise.race([Promise.all(ends), after(500)]));
+  });
+}
+
 leases.run();
