@@ -98,9 +98,7 @@ export const startNode = async (
     const redis = redisAddress && (await openRedis(redisAddress, node, parts, credentials.tls()));
     closers.unshift(() => void redis?.close());
     // The last step that may throw here: a node already started would go on without its caller.
-    const admin = await openAdmin(options, node, storage, inspector, credentials, trace, (name) =>
-      incidents.refusedHost(name),
-    );
+    const admin = await openAdmin(options, node, storage, inspector, credentials, trace, incidents);
     node.start();
 
     const stop = once(async () => {

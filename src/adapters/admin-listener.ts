@@ -34,6 +34,8 @@ export type AdminListenerOptions = {
   readonly hosts?: readonly string[];
   /** The listener calls this with each other name that it refuses. */
   readonly refusedHost?: (name: string) => void;
+  /** The listener calls this with the address of each client whose token it refuses. */
+  readonly refusedToken?: (address: string) => void;
   /** The token that clients must send; absent if everybody who can connect may look. */
   readonly token?: string;
   /** How often viewers are pinged, and the tokens of idle ones checked. */
@@ -266,7 +268,7 @@ const strangeness = (
 const intrusion = (
   request: IncomingMessage,
   query: URLSearchParams,
-  { token, admits }: AdminListenerOptions,
+  { token, admits, refusedToken }: AdminListenerOptions,
   path?: string,
 ): Refusal | undefined => {
   if (token === undefined) return undefined;
@@ -286,6 +288,8 @@ const intrusion = (
       headers: { location: `.${path.slice(path.lastIndexOf('/'))}`, 'set-cookie': cookieText },
     };
   }
+  const { remoteAddress, remotePort } = request.socket;
+  if (bearer !== undefined || query.has('token')) refusedToken?.(`${remoteAddress}:${remotePort}`);
   return { status: 403, reason: 'expected the token of this start; see the log of the node' };
 };
 

@@ -69,6 +69,11 @@ const HOMES: Readonly<Record<string, readonly Home[]>> = {
       names: ['hints', 'top-keys', 'explain'],
       load: async () => (await import('./admin/explain.ts')).addExplainCommands,
     },
+    {
+      names: ['clients', 'slow'],
+      load: async () => (await import('./admin/activity.ts')).addActivityCommands,
+    },
+    { names: ['usage'], load: async () => (await import('./backup/usage.ts')).addUsageCommand },
     { names: ['story'], load: async () => (await import('./admin/story.ts')).addStoryCommand },
   ],
   'For operators, to copy and repair data:': [

@@ -31,6 +31,7 @@ import {
   saveIdentity,
 } from './storage/meta/book-store.ts';
 import type { Identity } from './storage/meta/book-store.ts';
+import type { ClientActivity } from './clients/client-api/client-activity.ts';
 import type { ClientPort } from './clients/client-api/client-port.ts';
 import { composeClients } from './compose/compose-clients.ts';
 import { defaultsOf } from './requests/coordinator/prefix-defaults.ts';
@@ -61,6 +62,7 @@ export class Node {
   readonly startId: StartId;
   readonly handler: ClientHandler;
   readonly clientPort: ClientPort;
+  readonly activity: ClientActivity;
   readonly #parts: NodeParts;
   readonly #components: Components;
   readonly #departure: Departure;
@@ -114,6 +116,7 @@ export class Node {
     const clients = composeClients(parts, this.#components, this.#capabilities);
     this.handler = clients.handler;
     this.clientPort = clients.clientPort;
+    this.activity = clients.activity;
     this.#departure = this.#departureOf();
     const dependencies = { ...parts, ...this.#components, ...clients };
     for (const capability of CAPABILITIES) this.#capabilities.add(capability(dependencies));

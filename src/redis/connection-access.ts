@@ -42,6 +42,10 @@ export class ConnectionAccess {
     this.#rate = new Rate(parts.config.requestsPerSecondMax, parts.clock.monotonicMs());
   }
 
+  get identity(): ClientAccess['identity'] | undefined {
+    return this.#access?.identity;
+  }
+
   get isAuthenticated(): boolean {
     return this.#parts.admit === undefined || this.#access !== undefined;
   }

@@ -10,10 +10,13 @@ import { Line } from '../core/collections/line.ts';
 import { isList } from '../core/datatypes/listing.ts';
 import { CommandError, TOO_LARGE, bytesIn, isError } from '../core/datatypes/results.ts';
 import type { Result } from '../core/datatypes/results.ts';
+import type { Connected } from '../node/clients/client-api/connections.ts';
 import { STALLED } from '../node/requests/coordinator/refusals.ts';
 import type { FlowControl, Origin } from '../node/requests/memory/flow-control.ts';
 import { SMALL_REPLY_BYTES } from '../node/requests/memory/memory-budget.ts';
 import type { Clock } from '../ports/clock.ts';
+import { CommandTimer } from './command-timer.ts';
+import type { TimedCommand } from './command-timer.ts';
 import { arrayOf } from './commands/plan.ts';
 import type { Fold, Plan, RedisServer } from './commands/plan.ts';
 import { changesData } from './commands/table.ts';
@@ -34,10 +37,10 @@ export type PipelineParts = RedisServer & {
 type KeysPlan = Plan & { readonly type: 'keys' };
 
 /** The place of one command's reply. */
-type Slot = {
-  readonly name: string;
+type Slot = TimedCommand & {
   readonly origin: Origin;
   readonly beganMs: number;
+  readonly beganActiveMs: number;
   readonly isSubscribing: boolean;
   readonly writesKeys: boolean;
   /** Whether it changes nothing, so that it can be refused even after it has begun. */
@@ -83,6 +86,7 @@ export class Pipeline {
   readonly #parts: PipelineParts;
   readonly #flow: FlowControl;
   readonly #queues: KeyQueues;
+  readonly #timer: CommandTimer;
   readonly #slots = new Line<Slot>();
   /** The last slot, while no later command may begin. */
   #blocker: Slot | undefined;
@@ -94,7 +98,8 @@ export class Pipeline {
   /** The rest of the first slot's reply, once that has been begun. */
   #writing: Slices<void> | undefined;
 
-  constructor(parts: PipelineParts, flow: FlowControl) {
+  constructor(parts: PipelineParts, flow: FlowControl, client: Connected) {
+    this.#timer = new CommandTimer(parts, client);
     this.#parts = parts;
     this.#flow = flow;
     this.#queues = new KeyQueues(parts.requests, parts.config, parts.node, flow);
@@ -127,15 +132,21 @@ export class Pipeline {
   }
 
   /** Call it only while the pipeline has room. */
-  add(name: string, plan: Plan, origin: Origin): void {
+  add(name: string, plan: Plan, origin: Origin, sentBytes = 0): void {
     const writesKeys =
       plan.type === 'keys' && plan.parts.some(({ commands }) => commands.some(isWrite));
     const isRead = !writesKeys && (plan.type !== 'keys' || plan.finish === undefined);
     const bytesMax = replyBytesMaxOf(plan, this.#parts.config);
+    const beganMs = this.#parts.clock.monotonicMs();
     const slot: Slot = {
       name,
       origin,
-      beganMs: this.#parts.clock.monotonicMs(),
+      beganMs,
+      beganActiveMs: this.#timer.activeMs(beganMs),
+      firstKey: plan.type === 'keys' ? plan.parts[0]?.key : undefined,
+      sentBytes,
+      resultMs: 0,
+      timing: undefined,
       isSubscribing: plan.type === 'subscribing',
       writesKeys,
       isRead: isRead && (plan.type === 'keys' || !changesData(plan)),
@@ -159,6 +170,7 @@ export class Pipeline {
    * first slot, or later replies could take the room that it waits for.
    */
   resume(): void {
+    this.#timer.noteReader(this.#flow.isBehind);
     const { first } = this.#slots;
     if (first?.room?.hasDropped === true) this.#goOn(first);
     if (this.#blocker !== undefined && !this.#blocker.room?.hasDropped) this.#goOn(this.#blocker);
@@ -184,6 +196,7 @@ export class Pipeline {
       for (let slot = this.#slots.first; slot?.result !== undefined; slot = this.#slots.first) {
         if (writer !== undefined && !this.#write(slot.result, writer, protocol)) break;
         this.#writing = undefined;
+        this.#timer.written(slot, slot.result);
         this.#slots.delete(slot);
         slot.room?.release();
         this.#flow.holdReply(-slot.bytes);
@@ -204,6 +217,8 @@ export class Pipeline {
       writer.write(result, protocol);
       return true;
     }
+    this.#timer.noteReader(this.#flow.isBehind);
+    this.#timer.encodesList();
     const writing = (this.#writing ??= writer.writeList(result, protocol));
     while (!this.#slots.first!.isPaced || !this.#flow.isBehind) {
       const next = writing.next();
@@ -306,7 +321,9 @@ export class Pipeline {
   #fill(slot: Slot, result: Result): void {
     if (slot.result !== undefined) return;
     const { clock, statistics } = this.#parts;
-    statistics.countCall(slot.name, clock.monotonicMs() - slot.beganMs);
+    const nowMs = clock.monotonicMs();
+    statistics.countCall(slot.name, nowMs - slot.beganMs);
+    slot.resultMs = this.#timer.activeMs(nowMs) - slot.beganActiveMs;
     this.#hold(slot, sizeOf(result) - slot.bytes);
     // A result is a view of a block that others share, and behind a slow reply it would keep all of that.
     const waitsLong = slot.before !== undefined && this.#flow.isBehind;
@@ -363,7 +380,11 @@ export class Pipeline {
       this.#queues.add(plan.parts[index]!, {
         arrival: slot.origin.arrival,
         isWhole: length === 1,
-        done: (results) => this.#gather(batch, index, results),
+        done: (results, timing) => {
+          if (slot.result === undefined) this.#timer.answered(slot, timing);
+          else this.#parts.node.activity.timer.count(timing);
+          this.#gather(batch, index, results);
+        },
       });
     }
     if (batch.begun === length && plan.finish === undefined && this.#blocker === slot)

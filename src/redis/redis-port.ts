@@ -18,6 +18,7 @@ import type { Clock } from '../ports/clock.ts';
 import type { Metric } from '../ports/metric.ts';
 import type { Trace } from '../ports/trace.ts';
 import type { ClientHandler } from '../wire/client-messages.ts';
+import { loggingOnly } from './command-timer.ts';
 import type { NodeFacts } from './commands/plan.ts';
 import { ScriptCache } from './commands/script-cache.ts';
 import { Statistics } from './commands/statistics.ts';
@@ -49,6 +50,7 @@ export const factsOf = (
 ): Omit<NodeFacts, 'memory'> => ({
   id: self,
   budget: node.budget,
+  activity: node.activity,
   stalls: node.stalls,
   topics: node.topics,
   mailboxes: node.mailboxes,
@@ -79,12 +81,13 @@ export class RedisPort {
   constructor(parts: RedisPortParts) {
     const { clock, trace } = parts;
     const { budget, stages, stalls, turns } = parts.node;
+    const handler = loggingOnly(parts.handler, parts.node.activity);
     const startedMs = clock.monotonicMs();
     const limited = rateLimited(1, clock);
     this.stop = new PortStop(parts, this.#unfinished);
     this.#host = {
       ...parts,
-      requests: new NodeRequests({ ...parts, stages, stalls }),
+      requests: new NodeRequests({ ...parts, handler, stages, stalls }),
       scripts: new ScriptCache(parts.sha1),
       commands: PORT_COMMANDS,
       budget,
@@ -93,7 +96,7 @@ export class RedisPort {
       turns,
       statistics: this.#statistics,
       uptimeMs: () => clock.monotonicMs() - startedMs,
-      connections: () => this.connections,
+      sessions: this.#open,
       failed: (text) => {
         this.#statistics.errors += 1;
         const prefix = text.split(' ', 1)[0]!;
@@ -110,7 +113,10 @@ export class RedisPort {
         this.#unfinished.delete(session);
         this.stop.sessionFinished();
       },
-      closed: (session) => void this.#open.delete(session),
+      closed: (session) => {
+        this.#open.delete(session);
+        parts.node.activity.connections.delete(session);
+      },
     };
   }
 
@@ -121,6 +127,7 @@ export class RedisPort {
   accept(stream: ByteStream): ByteStreamEvents {
     const session = new Session(stream, ++this.#statistics.accepted, this.#host);
     this.#open.add(session);
+    this.#host.node.activity.connections.add(session);
     this.#unfinished.add(session);
     if (this.stop.isRefusing) session.quit();
     return session;

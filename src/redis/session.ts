@@ -12,6 +12,8 @@ import { ENTRY_STEPS, isSliced } from '../core/base/slices.ts';
 import type { Slices } from '../core/base/slices.ts';
 import { optionOf } from '../core/datatypes/commands/spec.ts';
 import { TOO_LARGE } from '../core/datatypes/results.ts';
+import { Traffic, shownName } from '../node/clients/client-api/connections.ts';
+import type { ClientIdentity } from '../node/clients/client-api/connections.ts';
 import { FlowControl } from '../node/requests/memory/flow-control.ts';
 import type { Demand, FlowParts, Origin } from '../node/requests/memory/flow-control.ts';
 import type { ByteStream, ByteStreamEvents } from '../ports/byte-stream.ts';
@@ -55,6 +57,7 @@ export type SessionHost = (AccessParts & FlowParts & PipelineParts & RedisServer
 type Command = {
   readonly name: string;
   readonly bytes: number;
+  readonly sentBytes?: number;
   plan: Plan | Slices<Plan> | undefined;
 };
 
@@ -67,6 +70,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   readonly labels = new Map<string, string>();
   readonly subscriptions: Subscriptions;
   readonly access: ConnectionAccess;
+  readonly traffic: Traffic;
   protocol: Protocol = 2;
   transaction: Transaction | undefined;
   database = 0;
@@ -87,15 +91,17 @@ export class Session implements ByteStreamEvents, RedisConnection {
   constructor(stream: ByteStream, id: number, server: SessionHost) {
     this.server = server;
     this.id = id;
+    this.traffic = new Traffic(server.clock);
     this.access = new ConnectionAccess(server, this);
     this.#stream = stream;
     this.#flow = new FlowControl(stream, server, this);
     this.#parser = new RequestParser(this.access.limits);
     this.#writer = new ReplyWriter((bytes) => {
       server.statistics.outputBytes += bytes.length;
+      this.traffic.bytesOut += bytes.length;
       stream.write(bytes);
     });
-    this.#pipeline = new Pipeline(server, this.#flow);
+    this.#pipeline = new Pipeline(server, this.#flow, this);
     this.#origin = { arrival: this.#flow.arrival, mark: 0 };
     this.subscriptions = new Subscriptions(server, stream, this.#flow, this);
     this.reset();
@@ -103,6 +109,11 @@ export class Session implements ByteStreamEvents, RedisConnection {
 
   get remote(): string {
     return this.#stream.remote;
+  }
+
+  get identity(): ClientIdentity {
+    const name = shownName(this.labels.get('name') ?? '');
+    return { port: 'redis', address: this.remote, name, ...this.access.identity };
   }
 
   get isLost(): boolean {
@@ -120,6 +131,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   received(bytes: Uint8Array): void {
     if (!this.#takesCommands) return;
     this.server.statistics.inputBytes += bytes.length;
+    this.traffic.bytesIn += bytes.length;
     this.#pieces.received += 1;
     this.#flow.queue(bytes);
   }
@@ -278,7 +290,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
       } else if (this.access.takeRate(plan)) {
         command.plan = undefined;
         if (flow.hasMissedStall && changesData(plan)) this.quitAfterInput();
-        pipeline.add(command.name, plan, this.#origin);
+        pipeline.add(command.name, plan, this.#origin, command.sentBytes);
         flow.spend(COMMAND_STEPS + this.#parser.takeSteps());
       } else break;
     }
@@ -336,6 +348,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #commandOf(parsed: Exclude<Parsed, { readonly type: 'http' }>): Command {
     this.access.check();
     this.server.statistics.commands += 1;
+    this.traffic.requests += 1;
     if (this.access.isOneTooMany())
       return this.#closeWith('unauthorized', 'NOAUTH too many commands without a valid token');
     if (parsed.type === 'invalid')
@@ -349,7 +362,8 @@ export class Session implements ByteStreamEvents, RedisConnection {
     const name = optionOf(parsed.words[0]!);
     let bytes = name === 'exec' ? (this.transaction?.bytes ?? 0) : 0;
     for (const { length } of parsed.words) bytes += WORD_BYTES + length;
-    return { name, bytes, plan: planOf(name, parsed.words, this) };
+    const sentBytes = bytes - WORD_BYTES * parsed.words.length;
+    return { name, bytes, sentBytes, plan: planOf(name, parsed.words, this) };
   }
 
   /** Answers the earlier commands, then says `text` and closes. */

@@ -17,6 +17,7 @@ import { tokenHash } from '../node/clients/client-api/client-access.ts';
 import { healthRoutes } from '../node/clients/admin/health.ts';
 import { siteRefusal } from '../node/requests/coordinator/refusals.ts';
 import { certificateMetrics } from '../node/runtime/telemetry/certificate-metrics.ts';
+import type { Incidents } from '../node/runtime/telemetry/incidents.ts';
 import type { Node } from '../node/node.ts';
 import type { AdminRoute } from '../ports/admin.ts';
 import type { Credentials } from '../ports/credentials.ts';
@@ -36,7 +37,7 @@ export const openAdmin = async (
   inspector: Inspector | undefined,
   credentials: Credentials,
   trace: Trace,
-  refusedHost: (name: string) => void,
+  incidents: Incidents,
 ): Promise<Admin | undefined> => {
   if (options.admin === undefined || inspector === undefined) return undefined;
   const { host, port } = parseListen(options.admin, 'admin');
@@ -63,7 +64,8 @@ export const openAdmin = async (
       sockets: viewers.sockets,
     },
     failed: (path, error) => trace.log('error', 'admin.failed', { path, error: String(error) }),
-    refusedHost,
+    refusedHost: (name) => incidents.refusedHost(name),
+    refusedToken: (from) => incidents.refusedToken({ port: 'admin', address: from }),
     admits: (bearer, path) => mayWatch(credentials.tokens(), bearer, path),
     anonymous: options.security?.tokensFile === undefined ? 'admin' : 'guest',
     ...(token === undefined ? {} : { token }),

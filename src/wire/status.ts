@@ -323,6 +323,8 @@ export type IncidentCounts = {
   readonly refusedHosts?: number;
   /** Web pages refused for their origin. Earlier releases do not count them. */
   readonly refusedOrigins?: number;
+  /** Tokens refused on any port. Earlier releases do not count them. */
+  readonly refusedTokens?: number;
   /** Checks that found a commit waiting for a thread. Earlier releases do not count them. */
   readonly threadPoolBusy?: number;
   /** Reads of the data file that ended with an error. */

@@ -269,6 +269,22 @@ admin(
   },
 );
 
+admin('reports who sent a wrong token, but not who sent none', async () => {
+  const refused = [];
+  const options = { host: '127.0.0.1', port: 0, routes: ROUTES, token: 's3cret' };
+  const { port, close } = await openAdminListener({
+    ...options,
+    refusedToken: (from) => refused.push(from.split(':')[0]),
+  });
+  try {
+    for (const path of ['/page', '/page?token=s3cret', '/page?token=wrong']) await ask(port, path);
+    await ask(port, '/page', { headers: { authorization: 'Bearer wrong' } });
+    assert.deepEqual(refused, ['127.0.0.1', '127.0.0.1']);
+  } finally {
+    await new Promise(close);
+  }
+});
+
 admin('closes an idle viewer whose token is no longer valid', async () => {
   let isValid = true;
   const options = { host: '127.0.0.1', port: 0, routes: ROUTES, token: 's3cret', heartbeatMs: 200 };

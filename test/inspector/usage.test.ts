@@ -21,7 +21,7 @@ usage('rates count the answers between two samples, and start anew after a pause
   };
   meters.turnedAway('get', 'OVERLOADED');
   assert.deepEqual(ratesAt(0), [undefined, undefined]);
-  for (let i = 0; i < 6; i++) meters.answered({ type: 'get' }, { type: 'value', values: [] }, 1);
+  for (let i = 0; i < 6; i++) meters.took('get', 'ok', 1);
   for (let i = 0; i < 2; i++) meters.turnedAway('put', 'OVERLOADED');
   assert.deepEqual(ratesAt(2000), [4, 1]);
   assert.deepEqual(ratesAt(2500), [4, 1]);

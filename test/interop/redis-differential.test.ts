@@ -251,6 +251,8 @@ same('for the script cache, transactions and the connection', async () => {
     MULTI | SET k 1 | RESET | GET k | EXEC | MULTI x | MULTI | DISCARD x | EXEC | MULTI | EXEC x | EXEC
     HELLO 4 | HELLO x | HELLO 3 x | AUTH | AUTH a b c | SELECT x | TIME x | CONFIG GET | CONFIG GET none
     CONFIG GET maxmemory-policy | CLIENT SETINFO lib-name a | CLIENT SETINFO x a | CLIENT ID x
+    CLIENT LIST x | CLIENT LIST TYPE x | CLIENT LIST ID x | SLOWLOG RESET | SLOWLOG GET 0
+    SLOWLOG GET -2 | SLOWLOG LEN x | SLOWLOG
     CLIENT SETNAME me | RESET | CLIENT GETNAME | COMMAND INFO none | INFO none | QUIT | PING`);
   assertNone(await differencesIn(commands));
 });

@@ -29,6 +29,17 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['actors/aside', 'grown(wellMsMin)', 'wellMsMin']],
     story: ['test/sim/aside-return-stories', 'swaps die out'],
   },
+  // Seeds do not judge what operators are shown.
+  {
+    name: 'a slow reader that makes its command slow',
+    changes: [['src/redis/command-timer', 'isBehind ? nowMs : undefined', 'undefined']],
+    story: ['test/redis/activity', 'the wait for its reader does not'],
+  },
+  {
+    name: 'usage that counts rows again at the next owner',
+    changes: [['src/cli/backup/owner-rows', 'sortNameOf(row) > from', 'true']],
+    story: ['test/cli/backup/usage', 'another owner goes on'],
+  },
   // A needless repair is harmless.
   {
     name: 'no second comparison in anti-entropy',

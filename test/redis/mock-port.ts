@@ -12,6 +12,7 @@ import { Stages } from '../../src/node/runtime/turns/stages.ts';
 import { Turns } from '../../src/node/runtime/turns/turns.ts';
 import { RedisPort } from '../../src/redis/redis-port.ts';
 import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
+import { activityOn } from '../client-activity.ts';
 import { encoded, replyParser } from './resp-client.ts';
 
 /** `asked` lists the requests that reached the node, each with ways to answer it. */
@@ -45,9 +46,11 @@ export const portWith = ({ tokens, links, intercept, logged, partitions = 0, ...
     stalls: () => stalledAt.length,
     isCatchingUp: () => time.nowMs < stalledAt.at(-1) + 100,
   };
+  const activity = activityOn(clock, { config: whole });
   const port = new RedisPort({
-    handler: { handle: intercept?.(handle) ?? handle },
+    handler: { handle: activity.timer.around(intercept?.(handle) ?? handle) },
     node: {
+      activity,
       budget,
       turns,
       stages: new Stages(clock, { log: assert.fail }),
@@ -114,9 +117,11 @@ export const portWith = ({ tokens, links, intercept, logged, partitions = 0, ...
   };
   return {
     port,
+    activity,
     budget,
     turns,
     time,
+    clock,
     asked,
     connect,
     client: connect(),

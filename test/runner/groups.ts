@@ -49,6 +49,7 @@ const LONG: readonly string[] = [
   'live/embedded',
   'live/everyday-commands',
   'live/export',
+  'live/finding-load',
   'live/forwarded-port',
   'live/groups',
   'live/hung-disk',

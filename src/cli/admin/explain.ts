@@ -12,9 +12,12 @@ import {
   answered,
   ask,
   askEveryNode,
+  fromNodes,
+  nothing,
   refuseSilence,
   showing,
   shows,
+  silence,
   statusOf,
 } from './operator.ts';
 import type { OfNode, OperatorFlags } from './operator.ts';
@@ -36,7 +39,9 @@ export const addExplainCommands = (program: Command): void => {
       ),
     );
   shows(program.command('top-keys'), 'top-keys --many 20 --watch')
-    .description('show the most requested keys of the last minutes, estimated from a sample')
+    .description(
+      'show the most requested keys and groups of the last minutes, estimated from a sample',
+    )
     .option('--many <count>', 'number of keys to show, up to 100', integer, 10)
     .option('--every-node', 'ask all nodes, not only the node at --url')
     .action((flags: OperatorFlags & { readonly many: number }) =>
@@ -74,40 +79,6 @@ const explain = async (
   return nodes;
 };
 
-/** The answers of one node, or of all. */
-const fromNodes = async <T extends { readonly node: string }>(
-  client: Client,
-  flags: OperatorFlags,
-  command: string,
-  args: Readonly<Record<string, unknown>> = {},
-): Promise<readonly OfNode<T>[]> => {
-  const look = (from: Client) => ask<T>(from, command, args);
-  if (flags.everyNode === true) {
-    const nodes = await askEveryNode(client, flags, look);
-    // All refuse the token, say.
-    if (answered(nodes).length === 0) refuseSilence(nodes);
-    return nodes;
-  }
-  const answer = await look(client);
-  return [{ node: answer.node, answer }];
-};
-
-/** A line for each node that did not answer. */
-const silence = (nodes: readonly OfNode<unknown>[]): string =>
-  nodes
-    .flatMap((each) => ('unreachable' in each ? [`${each.node}: ${each.unreachable}\n`] : []))
-    .join('');
-
-/** If only one node was asked, also says how to ask all. */
-const nothing = (
-  what: string,
-  nodes: readonly OfNode<unknown>[],
-  { everyNode }: OperatorFlags,
-): string =>
-  everyNode === true
-    ? `${what}\n${silence(nodes)}`
-    : `${nodes[0]!.node}: ${what} (--every-node asks all)\n`;
-
 const hintsText = (nodes: readonly OfNode<HintsShown>[]): string | undefined => {
   const rows = answered(nodes).flatMap(({ node, targets }) =>
     targets.map(({ target, health, count, oldestMs }) => [
@@ -126,9 +97,14 @@ const hintsText = (nodes: readonly OfNode<HintsShown>[]): string | undefined => 
 
 const topText = (nodes: readonly OfNode<TopKeys>[]): string | undefined => {
   const rows = answered(nodes).flatMap(({ node, asked, sampledOf, keys }) =>
-    keys.map(({ key, count }) => {
+    keys.map(({ key, count, group }) => {
       const about = count * sampledOf;
-      return [node, key, `~${Math.round(about)}`, `${Math.round((100 * about) / asked)} %`];
+      return [
+        node,
+        group === true ? `group "${key}"` : key,
+        `~${Math.round(about)}`,
+        `${Math.round((100 * about) / asked)} %`,
+      ];
     }),
   );
   if (rows.length === 0) return undefined;

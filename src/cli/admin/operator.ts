@@ -123,3 +123,44 @@ export const refuseSilence = (nodes: readonly OfNode<unknown>[]): void => {
   if (silent.length === 0) return;
   throw new CommandFailure(`no answer from ${silent.join(', ')}`, EXIT.refused);
 };
+
+/** The answers of one node, or of all. */
+export const fromNodes = async <T extends { readonly node: string }>(
+  client: Client,
+  flags: OperatorFlags,
+  command: string,
+  args: Readonly<Record<string, unknown>> = {},
+): Promise<readonly OfNode<T>[]> => {
+  const look = (from: Client): Promise<T> =>
+    ask<T>(from, command, args).catch((error: unknown) => {
+      if (!(error instanceof CoterieError) || !('commands' in error.details)) throw error;
+      throw new CoterieError(
+        'UNSUPPORTED_VERSION',
+        'this node runs a release without this command: upgrade it',
+      );
+    });
+  if (flags.everyNode === true) {
+    const nodes = await askEveryNode(client, flags, look);
+    // All refuse the token, say.
+    if (answered(nodes).length === 0) refuseSilence(nodes);
+    return nodes;
+  }
+  const answer = await look(client);
+  return [{ node: answer.node, answer }];
+};
+
+/** A line for each node that did not answer. */
+export const silence = (nodes: readonly OfNode<unknown>[]): string =>
+  nodes
+    .flatMap((each) => ('unreachable' in each ? [`${each.node}: ${each.unreachable}\n`] : []))
+    .join('');
+
+/** If only one node was asked, also says how to ask all. */
+export const nothing = (
+  what: string,
+  nodes: readonly OfNode<unknown>[],
+  { everyNode }: OperatorFlags,
+): string =>
+  everyNode === true
+    ? `${what}\n${silence(nodes)}`
+    : `${nodes[0]!.node}: ${what} (--every-node asks all)\n`;

@@ -1,7 +1,7 @@
 /** `coterie token` and `coterie secret`: tokens for clients, and secrets for clusters. */
 import { randomBytes } from 'node:crypto';
 import type { Command } from 'commander';
-import { tokenHash } from '../../node/clients/client-api/client-access.ts';
+import { SHOWN_HASH_DIGITS, tokenHash } from '../../node/clients/client-api/client-access.ts';
 import { nodeDigest } from '../../adapters/node-digest.ts';
 import { textOfFile } from '../../adapters/text-file.ts';
 import { signToken } from '../../client/sign-token.ts';
@@ -96,7 +96,9 @@ const add = ({ file, name, role, rate, expires: typed, json }: Flags): void => {
   const entry: WrittenToken = { name, hash, roles, requestsPerSecondMax: rate, expires };
   const content = readOrBegin(file);
   saveFile(file, { ...content, tokens: [...content.tokens, entry] });
-  const hashes = content.tokens.filter((it) => it.name === name).map((it) => it.hash.slice(0, 12));
+  const hashes = content.tokens
+    .filter((it) => it.name === name)
+    .map((it) => it.hash.slice(0, SHOWN_HASH_DIGITS));
   if (hashes.length > 0) {
     note(
       `the name ${name} was in use, and \`token remove\` by that name removes the new token too. ` +
@@ -112,7 +114,7 @@ const list = ({ file, json }: Flags): void => {
   if (json === true) return print(entries);
   const rows = entries.map(({ name, hash, roles, requestsPerSecondMax, expires }) => [
     name,
-    hash.slice(0, 12),
+    hash.slice(0, SHOWN_HASH_DIGITS),
     roles.join(' '),
     String(requestsPerSecondMax ?? '-'),
     String(expires ?? '-'),

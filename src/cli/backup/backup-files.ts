@@ -3,12 +3,14 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FILE_HEAD, MANIFEST, decodeEntries, parseManifest } from '../../core/backup/backup.ts';
 import type { BackupManifest, BackupRow } from '../../core/backup/backup.ts';
+import { counted } from '../../core/base/counted.ts';
 import { parseList } from '../../core/input/words.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 import { nodeDigest } from '../../adapters/node-digest.ts';
 import { textOfFile } from '../../adapters/text-file.ts';
 import { refuseUnfinished } from './backup-folder.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
+import { note } from '../shared/terminal.ts';
 
 const CHUNK_BYTES = 1024 * 1024;
 
@@ -92,6 +94,17 @@ export const skippedLines = ({ skipped = [] }: BackupManifest): readonly string[
     : [
         `the backup could not read ${skipped.join(', ')}: writes that no other node held are missing`,
       ];
+
+/** Warns of what the backup may lack. */
+export const noteGaps = (manifest: BackupManifest): void => {
+  const { files, partitions } = manifest;
+  const incomplete = files.filter(({ complete }) => !complete).length;
+  if (incomplete > 0) note(`${counted(incomplete, 'partition')} of the backup may lack writes`);
+  if (files.length < partitions) {
+    note(`the backup holds only ${files.length} of ${partitions} partitions`);
+  }
+  for (const line of skippedLines(manifest)) note(line);
+};
 
 /** The partitions in a list like `3,7,10-12`; all, without a list. */
 export const partitionsIn = (list: string | undefined, partitions: number): readonly number[] => {

@@ -2,13 +2,12 @@
 import { once } from 'node:events';
 import { fstatSync } from 'node:fs';
 import type { Command } from 'commander';
-import type { BackupManifest, BackupRow } from '../../core/backup/backup.ts';
-import { counted } from '../../core/base/counted.ts';
+import type { BackupRow } from '../../core/backup/backup.ts';
 import { showKey } from '../../core/base/ids.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { Progress } from '../shared/progress.ts';
 import { note } from '../shared/terminal.ts';
-import { manifestOf, skippedLines } from './backup-files.ts';
+import { manifestOf, noteGaps } from './backup-files.ts';
 import { exportLineOf } from './export-line.ts';
 import { Selection, readSelected, withSelection } from './selection.ts';
 import type { SelectionFlags } from './selection.ts';
@@ -27,7 +26,6 @@ const exportKeys = async (dir: string, flags: ExportFlags): Promise<void> => {
   const selection = new Selection(flags);
   const manifest = await manifestOf(dir);
   noteGaps(manifest);
-  for (const line of skippedLines(manifest)) note(line);
   const files = selection.filesIn(manifest);
   const total = files.reduce((sum, { records }) => sum + records, 0);
   // On a terminal, the line would run into the keys, or into what the next program prints.
@@ -74,12 +72,4 @@ const exportKeys = async (dir: string, flags: ExportFlags): Promise<void> => {
     );
   }
   if (damaged > 0) throw new CommandFailure('', EXIT.notFound);
-};
-
-const noteGaps = ({ files, partitions }: BackupManifest): void => {
-  const incomplete = files.filter(({ complete }) => !complete).length;
-  if (incomplete > 0) note(`${counted(incomplete, 'partition')} of the backup may lack writes`);
-  if (files.length < partitions) {
-    note(`the backup holds only ${files.length} of ${partitions} partitions`);
-  }
 };

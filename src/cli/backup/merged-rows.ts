@@ -11,7 +11,10 @@ import { positionOf } from '../../core/ring/position.ts';
 /** Batches of rows in the order of a backup's file. */
 export type RowBatches = AsyncGenerator<readonly BackupRow[]>;
 
-/** `name` is a byte string that sorts as the row does. */
+/** A byte string that sorts as the row does. */
+export const sortNameOf = ({ key }: BackupRow): string =>
+  byteString(positionOf(nodeDigest.md5, key)) + packedKey(key);
+
 type Named = { readonly name: string; readonly row: BackupRow };
 
 type Input = { readonly batches: RowBatches; rows: Named[] };
@@ -41,10 +44,7 @@ const refill = async (input: Input): Promise<void> => {
   while (input.rows.length === 0) {
     const next = await input.batches.next();
     if (next.done === true) return;
-    input.rows = next.value.map((row) => ({
-      name: byteString(positionOf(nodeDigest.md5, row.key)) + packedKey(row.key),
-      row,
-    }));
+    input.rows = next.value.map((row) => ({ name: sortNameOf(row), row }));
   }
 };
 

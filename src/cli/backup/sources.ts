@@ -19,6 +19,8 @@ type Plan = {
   /** Whether it knows `backup.tree` and `backup.page`. Earlier releases do not say. */
   readonly hasPages?: boolean;
   readonly isAside?: boolean;
+  /** How it shows keys to operators. Earlier releases do not say. */
+  readonly logKeys?: string;
   /** The nodes of its site that may hold records. Earlier releases do not say. */
   readonly nodes?: readonly NodeAddress[];
 };

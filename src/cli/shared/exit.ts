@@ -32,3 +32,11 @@ export const integer = (text: string): number => {
   if (size !== undefined && !text.includes('.')) return text.startsWith('-') ? -size : size;
   throw new InvalidArgumentError(`expected an integer, found ${JSON.stringify(text)}`);
 };
+
+export const countUpTo =
+  (max: number) =>
+  (text: string): number => {
+    const count = integer(text);
+    if (count >= 1 && count <= max) return count;
+    throw new InvalidArgumentError(`expected 1 to ${max}, found ${count}`);
+  };

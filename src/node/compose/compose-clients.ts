@@ -17,7 +17,10 @@ import type { Components } from './components.ts';
 import { siteRefusal, stateRefusal } from '../requests/coordinator/refusals.ts';
 import type { NodeParts } from './node-parts.ts';
 import { siteWelcome } from '../features/sites/site-welcome.ts';
-import { metered } from '../runtime/telemetry/meters.ts';
+import { rateLimited } from '../runtime/telemetry/log-rate.ts';
+import { clientActivity } from '../clients/client-api/client-activity.ts';
+import type { ClientActivity } from '../clients/client-api/client-activity.ts';
+import { SLOW_LOGS_PER_SECOND } from '../clients/client-api/slow-log.ts';
 
 export type Clients = {
   /** Also serves clients in this process. */
@@ -25,6 +28,7 @@ export type Clients = {
   /** Serves a request that is part of another, and so is not metered again. */
   readonly requestPart: ServedRequest;
   readonly clientPort: ClientPort;
+  readonly activity: ClientActivity;
 };
 
 export const composeClients = (
@@ -38,22 +42,28 @@ export const composeClients = (
   const { needs, handle } = anyRequest({ ...components, watch }, capabilities);
   const deadlineOf = (request: HandledRequest): Deadline =>
     new Deadline(stalls, timeoutMsOf(request, config.requestTimeoutMs));
-  const inner: ClientHandler = {
-    welcome: () => welcomeOf(parts, components),
-    handle: (request, reply, deadline = deadlineOf(request)) => handle(request, reply, deadline),
-  };
+  const limited = rateLimited(SLOW_LOGS_PER_SECOND, clock);
+  const activity = clientActivity({
+    meters,
+    clock,
+    config,
+    digest,
+    trace,
+    keys: logKeys,
+    incidents: components.incidents,
+    answered: (request, reply, ms) => components.overload.answered(request, reply, ms),
+    named: () => {
+      const { answering } = nursery;
+      if (answering === undefined) return undefined;
+      limited(() => watch?.named(answering));
+      return causeOf(self, answering);
+    },
+  });
   const handler: ClientHandler = {
-    ...metered(inner, {
-      ...{ meters, clock, digest, trace, keys: logKeys },
-      answered: (request, reply, ms) => components.overload.answered(request, reply, ms),
-      slowRequestMs: () => config.slowRequestMs,
-      named: () => {
-        const { answering } = nursery;
-        if (answering === undefined) return undefined;
-        watch?.named(answering);
-        return causeOf(self, answering);
-      },
-    }),
+    welcome: () => welcomeOf(parts, components),
+    handle: activity.timer.around((request, reply, deadline = deadlineOf(request)) =>
+      handle(request, reply, deadline),
+    ),
     isStrong,
   };
   const turnedAway = meters.turnedAway.bind(meters);
@@ -77,12 +87,13 @@ export const composeClients = (
     signed,
     needs,
     turnedAway,
+    activity,
     turns,
     stages: components.stages,
     stalls,
     budget,
   });
-  return { handler, requestPart: { needs, handle }, clientPort };
+  return { handler, requestPart: { needs, handle }, clientPort, activity };
 };
 
 const welcomeOf = (

@@ -19,6 +19,7 @@ export type RuntimeComponents = Omit<NodeBasics, 'send' | 'nextNumber'> &
     readonly storage: Storage;
     readonly prefixDefaults: PrefixDefaults;
     readonly scripts: NodeParts['scripts'];
+    readonly logKeys: NonNullable<NodeParts['logKeys']>;
     /** The number of this life's first request. */
     readonly firstRequest: number;
   };
@@ -51,6 +52,7 @@ export const composeRuntime = (parts: Parts, life: Life, hooks: NodeHooks): Runt
     random,
     digest,
     scripts,
+    logKeys,
     prefixDefaults,
     trace,
     shownKey: (key) => (parts.admit === undefined ? shownKey(key, logKeys, digest) : undefined),

@@ -12,6 +12,7 @@ import { integerIn } from '../../core/datatypes/integers.ts';
 import { CommandError, NO_INTEGER, OK } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { errorOf } from '../requests/failures.ts';
+import { clientLineOf, clientList } from './activity-commands.ts';
 import { arrayOf, failing, local, mapOf, shown, unknownSubcommand } from './plan.ts';
 import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts';
 import { isOnlySubscriber } from './pubsub-commands.ts';
@@ -21,6 +22,7 @@ const utf8 = new TextDecoder();
 
 const authenticate = (connection: RedisConnection, token: Uint8Array): void => {
   if (connection.access.authenticate(utf8.decode(token))) return;
+  connection.server.node.activity.incidents.refusedToken(connection.identity);
   throw new CommandError('WRONGPASS invalid username-password pair or user is disabled.');
 };
 
@@ -87,19 +89,12 @@ const setName = ([name]: Args, { labels }: RedisConnection): Result => {
   return OK;
 };
 
-const describe = (_: Args, { id, remote, database, protocol, labels }: RedisConnection): Result => {
-  const said = ['name', 'lib-name', 'lib-ver'].map((name) => `${name}=${labels.get(name) ?? ''}`);
-  return bytesOfString(
-    `id=${id} addr=${remote} db=${database} resp=${protocol} ${said.join(' ')}\n`,
-  );
-};
-
 type Run = (args: Args, connection: RedisConnection) => Result;
 
 /** The number of arguments of each, and what it does. */
 const CLIENT_SUBCOMMANDS = new Map<string, readonly [number, Run]>([
   ['id', [0, (_, { id }) => BigInt(id)]],
-  ['info', [0, describe]],
+  ['info', [0, (_, connection) => bytesOfString(clientLineOf(connection))]],
   [
     'getname',
     [0, (_, { labels }) => (labels.get('name') ? bytesOfString(labels.get('name')!) : null)],
@@ -110,6 +105,7 @@ const CLIENT_SUBCOMMANDS = new Map<string, readonly [number, Run]>([
 
 const client = ([subcommand, ...args]: Args, connection: RedisConnection): Plan => {
   const name = optionOf(subcommand!);
+  if (name === 'list') return clientList(args, connection);
   const [count, run] = CLIENT_SUBCOMMANDS.get(name) ?? [];
   if (run === undefined) throw unknownSubcommand('client', subcommand!);
   if (args.length !== count) throw new CommandError(wrongArity(`client|${name}`));

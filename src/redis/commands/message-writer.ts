@@ -1,6 +1,7 @@
 /** Writes the messages of one Redis connection, as fast as its client reads and the turn allows. */
 import { BYTES_PER_STEP } from '../../core/base/slices.ts';
 import type { Delivery, TopicKind } from '../../core/base/topics.ts';
+import type { Traffic } from '../../node/clients/client-api/connections.ts';
 import type { Mailbox } from '../../node/features/pubsub/mailboxes.ts';
 import type { ByteStream } from '../../ports/byte-stream.ts';
 import { encodedPush } from '../resp/reply-writer.ts';
@@ -24,13 +25,15 @@ const [WRITE_STEPS, PART_STEPS] = [1000, 10];
 export class MessageWriter {
   readonly #server: RedisServer;
   readonly #stream: MessageStream;
+  readonly #traffic: Traffic;
   /** These parts of the current messages are still unwritten. They are in reverse order. */
   #parts: Uint8Array[] = [];
   /** This mailbox still counts the memory of the messages that are being written. */
   #lender: Mailbox | undefined;
   #writtenBytes = 0;
 
-  constructor(server: RedisServer, stream: MessageStream) {
+  constructor(server: RedisServer, stream: MessageStream, traffic: Traffic) {
+    this.#traffic = traffic;
     this.#server = server;
     this.#stream = stream;
   }
@@ -93,6 +96,7 @@ export class MessageWriter {
       bytes += length;
     }
     this.#server.statistics.outputBytes += bytes;
+    this.#traffic.bytesOut += bytes;
     this.#server.node.turns.spend(WRITE_STEPS + parts.length * PART_STEPS + bytes / BYTES_PER_STEP);
     this.#writtenBytes = bytes;
     this.#stream.writeShared(parts);

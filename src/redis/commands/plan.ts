@@ -8,6 +8,7 @@ import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { CommandError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import type { Connected } from '../../node/clients/client-api/connections.ts';
 import type { Config } from '../../node/runtime/config/config.ts';
 import type { Mailboxes } from '../../node/features/pubsub/mailboxes.ts';
 import type { MemoryBudget } from '../../node/requests/memory/memory-budget.ts';
@@ -103,7 +104,7 @@ export type PortCommand = {
 
 export type PortCommands = Readonly<Record<string, PortCommand>>;
 
-export type RedisConnection = {
+export type RedisConnection = Connected & {
   readonly server: RedisServer;
   readonly id: number;
   readonly remote: string;
@@ -169,7 +170,8 @@ export type RedisServer = {
   readonly node: NodeFacts;
   readonly statistics: Statistics;
   uptimeMs(): number;
-  connections(): number;
+  /** The open connections. */
+  readonly sessions: ReadonlySet<RedisConnection>;
 };
 
 export const ADMIN: readonly Need[] = [{ type: 'role', role: 'admin' }];

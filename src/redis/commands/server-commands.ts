@@ -9,6 +9,7 @@ import { REDIS_VERSION, optionOf, wrongArity } from '../../core/datatypes/comman
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { CommandError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import { slowlog } from './activity-commands.ts';
 import { arrayOf, local, mapOf, unknownSubcommand } from './plan.ts';
 import type { Plan, PortCommands, RedisConnection, RedisServer } from './plan.ts';
 import type { Statistics } from './statistics.ts';
@@ -37,8 +38,8 @@ const SECTIONS: Readonly<Record<string, (server: RedisServer) => Fields>> = {
     coterie_aside: Number(node.isAside()),
     uptime_in_seconds: Math.floor(uptimeMs() / 1000),
   }),
-  Clients: ({ config, connections }) => ({
-    connected_clients: connections(),
+  Clients: ({ config, sessions }) => ({
+    connected_clients: sessions.size,
     blocked_clients: 0,
     maxclients: config.links.connectionsMax,
   }),
@@ -159,5 +160,6 @@ export const SERVER_COMMANDS: PortCommands = {
   },
   config: { argsMin: 1, argsMax: Infinity, plan: configGet },
   command: { argsMin: 0, argsMax: Infinity, plan: command },
+  slowlog: { argsMin: 1, argsMax: Infinity, plan: slowlog },
   time: { argsMin: 0, argsMax: 0, plan: (_, { server }) => local(() => time(server)) },
 };

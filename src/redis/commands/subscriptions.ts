@@ -12,6 +12,7 @@ import type { Mailbox, MailboxReader } from '../../node/features/pubsub/mailboxe
 import { CHANGE_STEPS } from '../../node/features/pubsub/topic-table.ts';
 import type { HandledReply } from '../../wire/client-messages.ts';
 import { errorOf, failureOf } from '../requests/failures.ts';
+import type { Traffic } from '../../node/clients/client-api/connections.ts';
 import { Pushes } from '../resp/reply-writer.ts';
 import type { Protocol } from '../resp/reply-writer.ts';
 import { LETTERS, MessageWriter, wordsOf } from './message-writer.ts';
@@ -19,6 +20,7 @@ import type { MessageStream } from './message-writer.ts';
 import type { RedisServer } from './plan.ts';
 
 export type SubscriptionsOwner = {
+  readonly traffic: Traffic;
   quit(): void;
   /** Closes the connection without another reply. */
   cut(reason: 'unread' | 'unserved', why?: string): void;
@@ -59,7 +61,7 @@ export class Subscriptions implements MailboxReader {
     this.#flow = flow;
     this.#server = server;
     this.#owner = owner;
-    this.#writer = new MessageWriter(server, stream);
+    this.#writer = new MessageWriter(server, stream, owner.traffic);
   }
 
   get size(): number {

@@ -8,6 +8,8 @@ import type { Key } from '../../core/base/ids.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { COLLECTIONS, TRANSACTIONS } from '../../core/ring/features.ts';
+import type { ClientActivity } from '../../node/clients/client-api/client-activity.ts';
+import type { Timing } from '../../node/clients/client-api/request-timer.ts';
 import { resultBytesMaxOf } from '../../node/runtime/config/datatype-limits.ts';
 import type { FlowControl } from '../../node/requests/memory/flow-control.ts';
 import type { OperationReply } from '../../wire/operation-messages.ts';
@@ -24,6 +26,7 @@ export type KeyCommands = { readonly key: Key; readonly commands: readonly Comma
 
 /** The queues ask their node for these facts. */
 export type KeyFacts = {
+  readonly activity: ClientActivity;
   hasFeature(feature: string): boolean;
   hasDefaultTtl(key: Key): boolean;
   isStrong(key: Key): boolean;
@@ -33,8 +36,8 @@ export type KeyFacts = {
 type Sender = Pick<Member, 'arrival'> & {
   /** Whether these are all its commands, so that refusing them leaves no write half done. */
   readonly isWhole: boolean;
-  /** Takes a result for each command. After that, `start` has more to do. */
-  readonly done: (results: readonly Result[]) => void;
+  /** Takes a result for each command, and has to count the timing. After that, `start` has more to do. */
+  readonly done: (results: readonly Result[], timing?: Timing) => void;
 };
 
 type Entry = (Member & Sender) & {
@@ -170,7 +173,7 @@ export class KeyQueues {
       (this.#node.isStrong(key) ? STRONG_ROUND_BYTES + STRONG_WEIGHT * sentBytes : sentBytes) +
       sumOf(sent, (entry) => entry.largeReplies * valueBytes);
     const startedMs = window.start(this.#inFlight, bytes);
-    const hear = (reply: OperationReply): void => {
+    const hear = (reply: OperationReply, timing: Timing | undefined): void => {
       window.end(this.#inFlight, bytes, startedMs);
       const isTurnLate = this.#flow.waits.turnMs >= this.#limits.requestTimeoutMs;
       const results = reply.type === 'failed' ? failuresOf(commands, reply) : reply.results;
@@ -182,21 +185,24 @@ export class KeyQueues {
       if (resends !== undefined) entries.unshift(...sent.filter((_, index) => resends[index]));
       if (entries.length === 0) this.#queues.delete(key);
       else this.#makeReady(queue);
-      if (resends === undefined) return this.#answer(sent[0]!, results);
+      if (resends === undefined) return this.#answer(sent[0]!, results, timing);
       let at = 0;
       sent.forEach((entry, index) => {
         const own = results.slice(at, (at += entry.commands.length));
-        if (resends[index] === undefined) this.#answer(entry, own);
+        if (resends[index] === undefined) this.#answer(entry, own, timing);
         else entry.sharing = resends[index];
       });
       // The caller starts the queues only after an answer.
-      if (!resends.includes(undefined)) this.start();
+      if (resends.includes(undefined)) return;
+      this.#node.activity.timer.count(timing);
+      this.start();
     };
     const abortsAtLimit = sent.some(isTransaction) && this.#node.hasFeature(TRANSACTIONS);
     const kind = this.#queues.size === 1 ? 'single' : 'pipelined';
-    this.#requests.operate({ key, commands, abortsAtLimit }, sent[0]!.arrival, kind, (reply) =>
-      this.#flow.inStage('answer', () => hear(reply)),
-    );
+    this.#requests.operate({ key, commands, abortsAtLimit }, sent[0]!.arrival, kind, (reply) => {
+      const timing = this.#node.activity.timer.take(reply);
+      this.#flow.inStage('answer', () => hear(reply, timing));
+    });
   }
 
   #refuseWrites(entries: Entry[]): void {
@@ -211,11 +217,15 @@ export class KeyQueues {
     }
   }
 
-  #answer({ done, weight, bytes, reservedBytes }: Entry, results: readonly Result[]): void {
+  #answer(
+    { done, weight, bytes, reservedBytes }: Entry,
+    results: readonly Result[],
+    timing?: Timing,
+  ): void {
     this.#weight -= weight;
     this.#flow.requestBytes -= bytes;
     this.#flow.reservedBytes -= reservedBytes;
-    done(results);
+    done(results, timing);
   }
 
   #batchLengthOf({ key, entries }: Queue): number {

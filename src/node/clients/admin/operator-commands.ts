@@ -5,6 +5,7 @@
 import { CoterieError } from '../../../core/base/errors.ts';
 import { hexOf, partitionId, showKey } from '../../../core/base/ids.ts';
 import type { Key, NodeId } from '../../../core/base/ids.ts';
+import { groupOf, isRowKey } from '../../../core/base/row-keys.ts';
 import { leafOf } from '../../../core/merkle/merkle.ts';
 import { summaryOfSibling, writersOfSibling } from '../../../core/datatypes/summary.ts';
 import type { RecordOfKey, Sibling } from '../../../core/record/record.ts';
@@ -124,7 +125,11 @@ const hintsOf = ({ self, ring, store, clocks }: OperatorParts) => ({
 const topKeysOf = ({ self, clock, meters }: OperatorParts, args: AdminArguments) => {
   const many = uintArgument(args, 'many', KEYS_MAX + 1) ?? 10;
   const { asked, sampledOf, keys } = meters.topKeys(many, clock.monotonicMs());
-  const shown = keys.map(({ key, count }) => ({ key: showKey(key), count }));
+  const shown = keys.map(({ key, count }) =>
+    isRowKey(key)
+      ? { key: showKey(groupOf(key)), count, group: true }
+      : { key: showKey(key), count },
+  );
   return { node: self, asked, sampledOf, keys: shown };
 };
 

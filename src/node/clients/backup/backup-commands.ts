@@ -27,6 +27,7 @@ import type { Completeness } from '../../requests/replica/completeness.ts';
 import type { Replica } from '../../requests/replica/replica.ts';
 import type { Phases } from '../../runtime/ring/phases.ts';
 import type { RingView } from '../../runtime/ring/ring-view.ts';
+import type { KeyDisplay } from '../../runtime/telemetry/shown-keys.ts';
 import type { RecordStore } from '../../storage/store/record-store.ts';
 import { KEY_AT, keyOfRingKey } from '../../storage/rows/stored.ts';
 import { coldRestMsNow, stepLengthNow } from '../../repair/streaming/stream-pace.ts';
@@ -45,6 +46,7 @@ export type BackupParts = {
   readonly replica: Replica;
   readonly completeness: Completeness;
   readonly config: Config;
+  readonly logKeys: KeyDisplay;
   readonly clock: Clock;
   readonly digest: Digest;
   readonly admission: Admission;
@@ -79,6 +81,7 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
         held: [...store.partitionsHeld()].sort((a, b) => a - b),
         complete: owned.filter((partition) => completeness.isComplete(partition)),
         hasPages: true,
+        logKeys: parts.logKeys,
         isAside: parts.phases.isAside(self),
         nodes: possibleHoldersIn(ring).map((id) => ({ id, address: parts.map.addressOf(id) })),
       });

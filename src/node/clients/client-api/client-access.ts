@@ -10,11 +10,12 @@ import { hexOf } from '../../../core/base/ids.ts';
 import { Rate } from '../../../core/load/rate.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Digest } from '../../../ports/digest.ts';
+import type { TokenIdentity } from './connections.ts';
 
 /** What one connection may do. */
 export type ClientAccess = {
   /** Whose token it is, for logs. */
-  readonly name: string;
+  readonly identity: TokenIdentity;
   readonly isValid: () => boolean;
   /** Why a request with these needs is refused, if so; `unauthorized`: the token is no longer valid. */
   readonly refusalOf: (needs: readonly Need[]) => CoterieError | 'unauthorized' | undefined;
@@ -25,6 +26,9 @@ export type ClientAccess = {
 };
 
 export type Admit = (token: string | undefined) => ClientAccess | 'unauthorized';
+
+/** Operators name a token by so many digits of its hash. */
+export const SHOWN_HASH_DIGITS = 12;
 
 const utf8 = new TextEncoder();
 const HASH_WORD = utf8.encode('coterie token');
@@ -70,7 +74,7 @@ export const accessBy = (
       return rateOf(hash, perSecond).take(perSecond, clock.monotonicMs(), count);
     };
     return {
-      name: admitted.name,
+      identity: { token: admitted.name, tokenHash: hash.slice(0, SHOWN_HASH_DIGITS) },
       isValid: () => entryOf(hash) !== undefined,
       denialOfNeeds,
       takeRate,

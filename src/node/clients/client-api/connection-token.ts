@@ -5,6 +5,7 @@ import type { ServedRequest } from '../../runtime/capability/client-requests.ts'
 import type { Admit, ClientAccess } from './client-access.ts';
 import type { Refused, SignedClients } from './signed-clients.ts';
 import { SignedConnection } from './signed-connection.ts';
+import type { TokenIdentity } from './connections.ts';
 
 export type TokenParts = {
   /** Returns what the bearer of a token may do. Without it, all clients may do everything. */
@@ -24,6 +25,10 @@ export class ConnectionToken {
 
   constructor(parts: TokenParts) {
     this.#parts = parts;
+  }
+
+  get identity(): TokenIdentity | undefined {
+    return (this.signed ?? this.#listed)?.identity;
   }
 
   /** Takes the token of HELLO. `resume` is called when a paused connection may be read again. */

@@ -24,6 +24,8 @@ import { DEBT_MS_MAX } from './signed-clients.ts';
 import type { Admitted, SignedClients, Usages } from './signed-clients.ts';
 import { shownReply, signedRefusal, unsealed } from './signed-requests.ts';
 import type { Reseal } from './signed-requests.ts';
+import { shownName } from './connections.ts';
+import type { TokenIdentity } from './connections.ts';
 
 const FLOOD_MS = 10_000;
 /**
@@ -62,6 +64,11 @@ export class SignedConnection {
     this.#usages = usages;
     this.#resume = resume;
     this.#askLater();
+  }
+
+  get identity(): TokenIdentity {
+    const { issuer, claims } = this.#token;
+    return { token: `${issuer.name}/${shownName(claims.subject)}` };
   }
 
   /** Returns why the token is not valid any more, if so. */

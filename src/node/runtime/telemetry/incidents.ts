@@ -18,6 +18,7 @@ const MORE_CONNECTIONS = 'raise links.connectionsMax, or connect fewer clients';
 const MORE_THREADS =
   'run fewer password hashes and other jobs of the pool at once, or raise UV_THREADPOOL_SIZE';
 const MORE_ORIGINS = 'if the page is yours, add its origin to the tokens file, or to --origins';
+const VALID_TOKEN = 'if the client is yours, give it a valid token, or reload the tokens file';
 const MORE_HOSTS = 'if the name is yours, add it to --hosts';
 
 /** A stranger chooses a header, so no more of it is shown. */
@@ -34,6 +35,7 @@ const LOGGED: Readonly<Partial<Record<Incident, readonly [LogEvent, TraceFacts, 
   refusedAtLimit: ['node.connection.refused', { why: 'links.connectionsMax is reached' }],
   refusedHosts: ['security.host-refused', { advice: MORE_HOSTS }, 'warn'],
   refusedOrigins: ['security.origin-refused', { advice: MORE_ORIGINS }, 'warn'],
+  refusedTokens: ['security.token-refused', { advice: VALID_TOKEN }, 'warn'],
   threadPoolBusy: ['node.thread-pool.busy', { advice: MORE_THREADS }, 'warn'],
   readsFailed: ['disk.unreadable', {}],
 };
@@ -53,11 +55,13 @@ export class Incidents {
     refusedAtLimit: 0,
     refusedHosts: 0,
     refusedOrigins: 0,
+    refusedTokens: 0,
     threadPoolBusy: 0,
     readsFailed: 0,
   };
   #lastHost = '';
   #lastOrigin = '';
+  #lastTokenPort = '';
   readonly #lastAtMs = new Map<Incident, number>();
   readonly #loggedAtMs = new Map<Incident, number>();
 
@@ -89,6 +93,12 @@ export class Incidents {
   refusedOrigin(header: string): void {
     this.#lastOrigin = shown(header);
     this.add('refusedOrigins', { origin: this.#lastOrigin });
+  }
+
+  /** Any token may read the status, so only the log says who the client is. */
+  refusedToken(client: { readonly port: string; readonly address: string }): void {
+    this.#lastTokenPort = client.port;
+    this.add('refusedTokens', { client });
   }
 
   /** Sentences on recent incidents. Failed reads are noted with other damage (disk-damage.ts). */
@@ -126,6 +136,11 @@ export class Incidents {
         MORE_ORIGINS,
       ),
       ...note(
+        ['refusedTokens'],
+        `refused a token on its ${this.#lastTokenPort} port (${this.#counts.refusedTokens} refused in all)`,
+        'security.token-refused in its log names the client',
+      ),
+      ...note(
         ['threadPoolBusy'],
         'took no writes while the thread pool of its process was busy',
         MORE_THREADS,
@@ -157,6 +172,11 @@ export const incidentMetrics = (counts: IncidentCounts): readonly Metric[] => [
     'coterie_origins_refused_total',
     'Connections of web pages refused because their origin is not allowed.',
     counts.refusedOrigins ?? 0,
+  ),
+  total(
+    'coterie_tokens_refused_total',
+    'Tokens refused as unknown, expired or missing.',
+    counts.refusedTokens ?? 0,
   ),
   total(
     'coterie_thread_pool_busy_total',

@@ -1,21 +1,15 @@
-/** Counts requests as they pass, and says which were slow; never looks at a value, only at its size. */
+/** Counts requests as they pass; never looks at a value, only at its size. */
 import { Buckets } from '../../../core/collections/buckets.ts';
 import type { ErrorCode } from '../../../core/base/errors.ts';
 import type { Key } from '../../../core/base/ids.ts';
+import { isBytes } from '../../../core/base/realms.ts';
+import { groupOf, isRowKey, rowKey } from '../../../core/base/row-keys.ts';
+import type { Command } from '../../../core/datatypes/operation.ts';
+import { isError } from '../../../core/datatypes/results.ts';
+import type { Result } from '../../../core/datatypes/results.ts';
 import { TopK } from '../../../core/collections/top-k.ts';
-import type { Clock } from '../../../ports/clock.ts';
-import type { Digest } from '../../../ports/digest.ts';
 import type { Labels } from '../../../ports/metric.ts';
-import type { Trace } from '../../../ports/trace.ts';
-import type {
-  ClientHandler,
-  ClientRequest,
-  HandledReply,
-  HandledRequest,
-} from '../../../wire/client-messages.ts';
-import { rateLimited } from './log-rate.ts';
-import { shownKey } from './shown-keys.ts';
-import type { KeyDisplay } from './shown-keys.ts';
+import type { ClientRequest, HandledReply, HandledRequest } from '../../../wire/client-messages.ts';
 
 const SECONDS = [
   ...[0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
@@ -23,10 +17,10 @@ const SECONDS = [
 const BYTES = [64, 256, 1024, 4096, 16_384, 65_536, 262_144, 1_048_576];
 const SIBLINGS = [0, 1, 2, 4, 8, 16, 32, 64];
 const DEAD_ROWS = [0, 10, 100, 1000];
-/** A page of a range that passes so many rows without a value counts as slow. */
-const SLOW_DEAD_ROWS = 1000;
-/** More than this many slow requests a second tell nothing new. */
-const SLOW_LOGS_PER_SECOND = 10;
+
+/** The commands that write a whole value, with its place among their arguments. */
+const VALUE_AT = new Map(Object.entries({ set: 0, setnx: 0, getset: 0, setex: 1, psetex: 1 }));
+const VALUE_READS = new Set(['get', 'getdel', 'getex', 'getset', 'set']);
 
 /** On average one request in so many is counted by key, which is enough to find the frequent ones. */
 const KEYS_SAMPLED_OF = 8;
@@ -58,22 +52,38 @@ export class Meters {
   #step = 0;
   #untilSample = 0;
 
-  /** By operation and outcome: a closed set, whatever clients send. */
-  answered(request: HandledRequest, reply: HandledReply, ms: number): void {
-    this.#took(request.type, reply.type === 'failed' ? reply.code : 'ok', ms);
+  began(request: HandledRequest, nowMs: number): void {
+    if ('key' in request) this.asked(request.key, nowMs);
+    else if ('group' in request) this.asked(rowKey(request.group, ''), nowMs);
+    else if ('requests' in request) for (const { key } of request.requests) this.asked(key, nowMs);
+  }
+
+  answered(request: HandledRequest, reply: HandledReply): void {
+    if (reply.type === 'operated' && request.type === 'operate') {
+      for (let at = 0; at < request.commands.length; at++)
+        this.#ran(request.commands[at]!, reply.results[at]);
+    }
     if (reply.type === 'applied' && request.type === 'put' && request.value !== 'tombstone') {
       this.#written.record(request.value.length);
     }
-    if (reply.type === 'rows') this.#deadRows.record(deadRowsIn(reply));
+    if (reply.type === 'rows') this.#deadRows.record(reply.deadRows ?? 0);
     if (reply.type === 'value') {
       this.#siblings.record(reply.values.length);
       for (const value of reply.values) this.#read.record(value.length);
     }
   }
 
+  #ran({ name, args }: Command, result: Result | undefined): void {
+    if (result === undefined || isError(result)) return;
+    const at = VALUE_AT.get(name);
+    const isUnmet = result === 0n || (result === null && name === 'set');
+    if (at !== undefined && !isUnmet) this.#written.record(args[at]?.length ?? 0);
+    if (VALUE_READS.has(name) && isBytes(result)) this.#read.record(result.length);
+  }
+
   /** Refused at once, before anybody looked at what it asks. */
   turnedAway(op: ClientRequest['type'], code: ErrorCode): void {
-    this.#took(op, code, 0);
+    this.took(op, code, 0);
   }
 
   ignored(what: Nonsense): void {
@@ -85,7 +95,7 @@ export class Meters {
     return this.#nonsense;
   }
 
-  /** A request for `key`, for the list of the keys asked for most. */
+  /** Counts towards the keys asked for most. All rows of a group count as its row with no sort key. */
   asked(key: Key, nowMs: number): void {
     if (nowMs >= this.#periodEndsMs) this.#turn(nowMs);
     this.#asked += 1;
@@ -94,7 +104,7 @@ export class Meters {
     this.#step = (this.#step * 5 + 3) % (2 * KEYS_SAMPLED_OF);
     this.#untilSample = this.#step === 0 ? KEYS_SAMPLED_OF : this.#step;
     this.#sampled += 1;
-    this.#keys.touch(key);
+    this.#keys.touch(isRowKey(key) ? rowKey(groupOf(key), '') : key);
   }
 
   /** Requests of the last one or two minutes, and in a sample of them how often for which key. */
@@ -113,7 +123,8 @@ export class Meters {
     return { asked, sampledOf: asked / Math.max(1, this.#sampled + this.#sampledBefore), keys };
   }
 
-  #took(op: string, outcome: string, ms: number): void {
+  /** By operation and outcome: a closed set, whatever clients send. */
+  took(op: string, outcome: string, ms: number): void {
     let ofOp = this.#durations.get(op);
     if (ofOp === undefined) this.#durations.set(op, (ofOp = new Map()));
     let series = ofOp.get(outcome);
@@ -155,69 +166,3 @@ export class Meters {
     return [{ labels: {}, buckets: this.#siblings }];
   }
 }
-
-export type MeteringParts = {
-  readonly meters: Meters;
-  readonly clock: Clock;
-  readonly digest: Digest;
-  readonly trace: Trace;
-  /** Hears of each answer, and how long it took. */
-  readonly answered?: Meters['answered'];
-  readonly slowRequestMs: () => number;
-  readonly keys: KeyDisplay;
-  /** The request that is being answered right now, as `coterie story` names it; its story is kept. */
-  readonly named?: () => string | undefined;
-};
-
-/** `inner` with every answered request counted, and the slow ones logged. */
-export const metered = (inner: ClientHandler, parts: MeteringParts): ClientHandler => {
-  const { meters, clock, digest, trace, slowRequestMs, keys } = parts;
-  const limited = rateLimited(SLOW_LOGS_PER_SECOND, clock);
-  const tell = (request: HandledRequest, reply: HandledReply, ms: number): void =>
-    limited((unsaid) => {
-      const name = parts.named?.();
-      trace.log('warn', 'request.slow', {
-        op: request.type,
-        ms: Math.round(ms),
-        outcome: reply.type === 'failed' ? reply.code : 'ok',
-        ...('key' in request ? { key: shownKey(request.key, keys, digest) } : {}),
-        ...('group' in request ? { key: shownKey(request.group, keys, digest) } : {}),
-        ...(reply.type === 'rows' ? { deadRows: deadRowsIn(reply) } : {}),
-        ...(reply.type === 'applied' ? { acks: reply.acks, durable: reply.durable } : {}),
-        ...(reply.type === 'failed' ? { details: reply.details } : {}),
-        // It may name the key.
-        ...(reply.type === 'failed' && keys === 'escaped' ? { reason: reply.message } : {}),
-        ...(name === undefined ? {} : { request: name }),
-        ...unsaid,
-      });
-    });
-  return {
-    welcome: () => inner.welcome(),
-    handle: (request, reply, deadline) => {
-      const beganMs = clock.monotonicMs();
-      if ('key' in request) meters.asked(request.key, beganMs);
-      if ('requests' in request) for (const { key } of request.requests) meters.asked(key, beganMs);
-      const hear: typeof reply = (whole) => {
-        const ms = clock.monotonicMs() - beganMs;
-        const [asked, answer] = partOf(request, whole);
-        meters.answered(asked, answer, ms);
-        parts.answered?.(asked, answer, ms);
-        if (ms >= slowRequestMs() || deadRowsIn(answer) >= SLOW_DEAD_ROWS) tell(asked, answer, ms);
-        reply(whole);
-      };
-      inner.handle(request, hear, deadline);
-    },
-  };
-};
-
-const deadRowsIn = (reply: HandledReply): number =>
-  reply.type === 'rows' ? (reply.deadRows ?? 0) : 0;
-
-/** One of many is counted as what it is, a get or a put; the whole when it is done. */
-const partOf = (
-  request: HandledRequest,
-  reply: HandledReply,
-): readonly [HandledRequest, HandledReply] =>
-  reply.type === 'part' && 'requests' in request
-    ? [request.requests[reply.index]!, reply.answer]
-    : [request, reply];

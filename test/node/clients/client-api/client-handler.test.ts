@@ -39,7 +39,7 @@ const clientHandler = (parts) => {
   );
   const status = { handle: (_, answer) => answer({ type: 'status-is' }) };
   capabilities.add({ requests: { ...recordRequests(parts), status } });
-  capabilities.add(clientApi({ requestPart }));
+  capabilities.add(clientApi({ activity: {}, requestPart }));
   return requestPart;
 };
 

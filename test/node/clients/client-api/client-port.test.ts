@@ -22,6 +22,7 @@ import type {
 import { decodeServerReply } from '../../../../src/wire/reply-codec.ts';
 import { encodeClientRequest } from '../../../../src/wire/request-encoder.ts';
 import { suite } from '../../../suite.ts';
+import { activityOn } from '../../../client-activity.ts';
 
 const port = suite('the client port');
 
@@ -73,7 +74,7 @@ type Handled = {
 };
 
 /** A port with its handler and clock; `connect` makes one connection to it. */
-const world = (parts: Partial<ClientPortParts> = {}) => {
+const world = (parts: Partial<ClientPortParts> = {}, { isTimed = false } = {}) => {
   const clock = new FakeClock();
   const handled: Handled[] = [];
   const turns = new Turns(clock, parts.config ?? CONFIG);
@@ -81,7 +82,10 @@ const world = (parts: Partial<ClientPortParts> = {}) => {
   const ends = [];
   const stages = new Stages({ endOfTurn: (task) => ends.push(task) }, { log: assert.fail });
   const runStages = () => ends.splice(0).forEach((end) => end());
+  const activity = activityOn(clock);
+  const handle = (request, reply, deadline) => void handled.push({ request, reply, deadline });
   const clientPort = new ClientPort({
+    activity,
     stages,
     clock,
     turns,
@@ -98,7 +102,7 @@ const world = (parts: Partial<ClientPortParts> = {}) => {
         addresses: ['ws://10.0.0.1:7400'],
         nowMs: 1_760_000_000_000,
       }),
-      handle: (request, reply, deadline) => void handled.push({ request, reply, deadline }),
+      handle: isTimed ? activity.timer.around(handle) : handle,
     },
     ...parts,
   });
@@ -135,7 +139,7 @@ const world = (parts: Partial<ClientPortParts> = {}) => {
     connection.inbox.length = 0;
     return connection;
   };
-  return { clock, turns, budget, handled, clientPort, connect, greeted };
+  return { clock, turns, budget, handled, clientPort, connect, greeted, activity };
 };
 
 const HELLO: ClientRequest = { type: 'hello', versionMin: 1, versionMax: 1, client: 'test' };
@@ -762,6 +766,18 @@ port('puts off a large read until there is room or its time is up, but no small 
   clock.advance(10);
   handled.pop().reply(large);
   assert.deepEqual([answers(), budget.heldBytes], [['3 operated'], 0]);
+});
+
+port('a reply that is slow to encode is logged with its command, bytes and client', () => {
+  const { clock, handled, greeted, activity } = world({ config: ROOMY }, { isTimed: true });
+  const { inbox, say } = greeted();
+  const items = Array.from({ length: 5000 }, () => Uint8Array.of(1));
+  say(2, HGETALL);
+  handled[0].reply(operated({ type: 'map', items }));
+  while (clock.pending > 0 && inbox.length === 0) clock.advance(100);
+  const [{ command, client, ms, bytes }, ...more] = activity.logged;
+  assert.deepEqual([command, client.name, ms, more], ['hgetall', 'test', clock.monotonicMs(), []]);
+  assert.ok(bytes > 5000);
 });
 
 port('logs an unexpected error at any step, and ends only that connection', () => {

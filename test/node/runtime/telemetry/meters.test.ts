@@ -1,10 +1,9 @@
 /** What is counted and logged of requests, and what never is. */
 import * as assert from 'node:assert/strict';
-import { nodeDigest } from '../../../../src/adapters/node-digest.ts';
 import { systemClock } from '../../../../src/adapters/system-clock.ts';
 import { Buckets } from '../../../../src/core/collections/buckets.ts';
 import { keyOfText, putId } from '../../../../src/core/base/ids.ts';
-import { Meters, metered } from '../../../../src/node/runtime/telemetry/meters.ts';
+import { Meters } from '../../../../src/node/runtime/telemetry/meters.ts';
 import type { KeyDisplay } from '../../../../src/node/runtime/telemetry/shown-keys.ts';
 import type {
   ClientHandler,
@@ -12,6 +11,7 @@ import type {
   HandledRequest,
 } from '../../../../src/wire/client-messages.ts';
 import type { FailedReply } from '../../../../src/wire/peer-messages.ts';
+import { activityOn } from '../../../client-activity.ts';
 import { suite } from '../../../suite.ts';
 
 const meters = suite('meters');
@@ -31,7 +31,6 @@ const applied: HandledReply = {
 /** A handler that answers after `tookMs`, and what was logged. */
 const world = (keys: KeyDisplay = 'escaped', reply: HandledReply = applied) => {
   let nowMs = 0;
-  const logged: Readonly<Record<string, unknown>>[] = [];
   const state = { tookMs: 0 };
   let held: (() => void)[] | undefined;
   const inner: ClientHandler = {
@@ -42,11 +41,11 @@ const world = (keys: KeyDisplay = 'escaped', reply: HandledReply = applied) => {
       else held.push(() => answer(reply));
     },
   };
-  const handler = metered(inner, {
-    ...{ meters: new Meters(), digest: nodeDigest, keys, slowRequestMs: () => 100 },
-    clock: { ...systemClock, monotonicMs: () => nowMs },
-    trace: { log: (_, event, facts = {}) => logged.push({ event, ...facts }) },
-  });
+  const { timer, logged, slowLog } = activityOn(
+    { ...systemClock, monotonicMs: () => nowMs },
+    { keys },
+  );
+  const handler = { handle: timer.around(inner.handle) };
   const ask = (request: HandledRequest, tookMs: number): void => {
     state.tookMs = tookMs;
     handler.handle(request, () => undefined);
@@ -59,7 +58,7 @@ const world = (keys: KeyDisplay = 'escaped', reply: HandledReply = applied) => {
     nowMs += tookMs;
     for (const answer of answers) answer();
   };
-  return { ask, askAll, logged };
+  return { ask, askAll, logged, slowLog };
 };
 
 meters(
@@ -86,7 +85,7 @@ meters('a range that passes many deleted rows is logged, however fast it is', ()
 });
 
 meters('one of many is counted as the put it is, and the whole when it is done', () => {
-  const meters = new Meters();
+  const { meters, timer } = activityOn(systemClock);
   const whole: HandledRequest = {
     type: 'put-many',
     requests: [put('a'), put('b')] as (HandledRequest & { type: 'put' })[],
@@ -100,21 +99,9 @@ meters('one of many is counted as the put it is, and the whole when it is done',
     { type: 'part', index: 0, answer: failed },
     { type: 'done' },
   ];
-  const handler = metered(
-    {
-      welcome: () => assert.fail('nobody says hello'),
-      handle: (_, answer) => {
-        for (const each of answers) answer(each);
-      },
-    },
-    {
-      ...{ meters, digest: nodeDigest, keys: 'escaped', slowRequestMs: () => 100 },
-      clock: systemClock,
-      trace: { log: () => undefined },
-    },
-  );
+  const handle = timer.around((_, answer) => answers.forEach(answer));
   const heard: HandledReply[] = [];
-  handler.handle(whole, (reply) => heard.push(reply));
+  handle(whole, (reply) => heard.push(reply));
   assert.deepEqual(heard, answers, 'the client is told as ever');
   assert.deepEqual(
     meters.durations.map(({ labels }) => [labels['op'], labels['outcome']]),
@@ -157,6 +144,32 @@ meters('slow requests do not flood the log: ten a second, then how many were lef
   assert.equal(logged.length, 10);
   ask(put('k'), 2000);
   assert.deepEqual([logged.length, logged[10]!['unsaid']], [11, 20]);
+});
+
+meters('the last 128 slow requests are kept, also those that the log leaves out', () => {
+  const { askAll, slowLog } = world('hashed', { ...failed, details: { key: 'alice' } });
+  askAll(200, put('alice'), 100);
+  const kept = slowLog.newest();
+  assert.deepEqual([kept.length, kept[0].id, kept.at(-1).id], [128, 199, 72]);
+  assert.doesNotMatch(JSON.stringify(kept), /alice|SECRET/);
+});
+
+meters('encoding counts as time of a request, but does not steer background work', () => {
+  let nowMs = 0;
+  const steered = [];
+  const activity = activityOn(
+    { ...systemClock, monotonicMs: () => nowMs },
+    { answered: (_request, _reply, ms) => steered.push(ms) },
+  );
+  const handle = activity.timer.around((_, answer) => {
+    nowMs += 3;
+    answer(applied);
+  });
+  handle(put('k'), () => (nowMs += 497));
+  assert.deepEqual(
+    [steered, activity.logged[0].ms, activity.meters.durations[0].buckets.sum],
+    [[3], 500, 0.5],
+  );
 });
 
 meters('keys asked for most have shares of what was asked, however little that was', () => {

@@ -1,0 +1,84 @@
+/** `coterie clients` and `slow`: who is connected, and what was slow. */
+import type { Command } from 'commander';
+import { ageText } from '../../core/base/age-text.ts';
+import { bytesText } from '../../core/base/bytes-text.ts';
+import type { ClientsShown, SlowShown } from '../../node/clients/client-api/client-activity.ts';
+import type { ClientIdentity } from '../../node/clients/client-api/connections.ts';
+import { countUpTo } from '../shared/exit.ts';
+import { byName, tableText } from '../shared/table.ts';
+import { answered, fromNodes, nothing, showing, shows, silence } from './operator.ts';
+import type { OfNode, OperatorFlags } from './operator.ts';
+
+type Flags = OperatorFlags & { readonly many: number };
+
+export const addActivityCommands = (program: Command): void => {
+  shows(program.command('clients'), 'clients --every-node')
+    .description('show the connections of both ports, the busiest first')
+    .option('--many <count>', 'connections to show of each node, up to 1000', countUpTo(1000), 20)
+    .option('--every-node', 'ask all nodes, not only the node at --url')
+    .action((flags: Flags) =>
+      showing(
+        flags,
+        (client) => fromNodes<ClientsShown>(client, flags, 'clients.show', { many: flags.many }),
+        clientsText,
+      ),
+    );
+  shows(program.command('slow'), 'slow --every-node')
+    .description('show the last requests that took slowRequestMs or longer, the newest first')
+    .option('--many <count>', 'requests to show of each node', countUpTo(128), 128)
+    .option('--every-node', 'ask all nodes, not only the node at --url')
+    .action((flags: Flags) =>
+      showing(
+        flags,
+        (client) => fromNodes<SlowShown>(client, flags, 'slow.show', { many: flags.many }),
+        (nodes) => slowText(nodes, flags),
+      ),
+    );
+};
+
+const tokenText = ({ token = '-', tokenHash }: ClientIdentity): string =>
+  tokenHash === undefined ? token : `${token} (${tokenHash})`;
+
+const clientsText = (nodes: readonly OfNode<ClientsShown>[]): string => {
+  const rows = answered(nodes).flatMap(({ node, clients }) =>
+    clients.map((each) => [
+      node,
+      each.port,
+      each.address,
+      each.name || '-',
+      tokenText(each),
+      ageText(each.ageMs),
+      String(each.requests),
+      bytesText(each.bytesIn),
+      bytesText(each.bytesOut),
+    ]),
+  );
+  const unlisted = answered(nodes)
+    .filter(({ total, clients }) => total > clients.length)
+    .map(
+      ({ node, total, clients }) => `${node}: ${clients.length} of ${total} shown (see --many)\n`,
+    );
+  const head = ['NODE', 'PORT', 'ADDRESS', 'NAME', 'TOKEN', 'AGE', 'REQUESTS', 'IN', 'OUT'];
+  return tableText(head, byName(rows)) + unlisted.join('') + silence(nodes);
+};
+
+const slowText = (nodes: readonly OfNode<SlowShown>[], flags: Flags): string => {
+  const rows = answered(nodes)
+    .flatMap(({ node, requests }) => requests.map((slow) => ({ node, slow })))
+    .toSorted((a, b) => b.slow.atMs - a.slow.atMs)
+    .map(({ node, slow }) => [
+      node,
+      ageText(Math.max(0, Date.now() - slow.atMs)),
+      `${slow.ms} ms`,
+      slow.command,
+      slow.key ?? '-',
+      bytesText(slow.bytes),
+      slow.deadRows ? `${slow.outcome}, ${slow.deadRows} dead rows` : slow.outcome,
+      slow.client === undefined ? '-' : `${slow.client.address} ${slow.client.name}`,
+      slow.request ?? '-',
+    ]);
+  const head = ['NODE', 'AGO', 'TOOK', 'COMMAND', 'KEY', 'BYTES', 'OUTCOME', 'CLIENT', 'STORY'];
+  if (rows.length > 0) return tableText(head, rows) + silence(nodes);
+  const limitMs = Math.max(...answered(nodes).map(({ slowRequestMs }) => slowRequestMs));
+  return nothing(`no slow requests; the setting slowRequestMs is ${limitMs}`, nodes, flags);
+};

@@ -1,0 +1,158 @@
+/**
+ * Times each request until its reply is encoded, for the metrics and the slow log. Most replies are
+ * encoded within the handler's callback. A port that encodes one later takes its timing over.
+ */
+import type { ClientHandler, HandledReply, HandledRequest } from '../../../wire/client-messages.ts';
+import { payloadBytesOf } from '../../../wire/message-records.ts';
+import type { Config } from '../../runtime/config/config.ts';
+import type { Meters } from '../../runtime/telemetry/meters.ts';
+import { shownName } from './connections.ts';
+import type { Connected } from './connections.ts';
+import { bytesOfReply } from './reply-bytes.ts';
+import type { SlowLog, SlowLogParts, SlowRequest } from './slow-log.ts';
+
+export type RequestTimerParts = Pick<SlowLogParts, 'clock' | 'keys'> & {
+  readonly config: Pick<Config, 'slowRequestMs'>;
+  readonly meters: Meters;
+  readonly slowLog: SlowLog;
+  /** Hears of each answer, and how long it took without its encoding. */
+  readonly answered?: (request: HandledRequest, reply: HandledReply, ms: number) => void;
+  /** The request that is being answered right now, as `coterie story` names it. */
+  readonly named?: () => string | undefined;
+};
+
+/** It holds neither request nor reply, since it may wait for a slow reader. */
+export type Timing = {
+  readonly op: HandledRequest['type'];
+  readonly outcome: string;
+  readonly beganMs: number;
+  /** The time until the node had the answer. */
+  readonly answerMs: number;
+  /** The request's description, if it was slow by then. */
+  slow: SlowRequest | undefined;
+  client: Connected | undefined;
+  isTaken: boolean;
+  isCounted: boolean;
+};
+
+/** A page of a range that passes so many rows without a value counts as slow. */
+const SLOW_DEAD_ROWS = 1000;
+
+export class RequestTimer {
+  readonly #parts: RequestTimerParts;
+  /** The reply that is being passed to its callback, and its timing. */
+  #reply: HandledReply | undefined;
+  #timing: Timing | undefined;
+
+  constructor(parts: RequestTimerParts) {
+    this.#parts = parts;
+  }
+
+  /** Returns `handle` with every request counted and timed. */
+  around(handle: ClientHandler['handle']): ClientHandler['handle'] {
+    const { clock, meters } = this.#parts;
+    return (request, reply, deadline) => {
+      const beganMs = clock.monotonicMs();
+      meters.began(request, beganMs);
+      return handle(request, (whole) => this.#answer(request, whole, beganMs, reply), deadline);
+    };
+  }
+
+  /** Names the client of `reply`. Call it within the handler's callback. */
+  attribute(reply: HandledReply, client: Connected): void {
+    if (reply === this.#reply) this.#timing!.client = client;
+  }
+
+  /** Call it within the handler's callback, and later `end` or `count` the timing. */
+  take(reply: HandledReply): Timing | undefined {
+    if (reply !== this.#reply) return undefined;
+    this.#timing!.isTaken = true;
+    return this.#timing;
+  }
+
+  /** Counts the request in the metrics, unless that is done. */
+  count(timing: Timing | undefined, encodingMs = 0): void {
+    if (timing === undefined || timing.isCounted) return;
+    timing.isCounted = true;
+    this.#parts.meters.took(timing.op, timing.outcome, timing.answerMs + encodingMs);
+  }
+
+  /** Counts a request whose reply is now encoded, and logs it if it was slow. */
+  end(timing: Timing, request: HandledRequest, reply: HandledReply): void {
+    const { clock, config, slowLog } = this.#parts;
+    const ms = clock.monotonicMs() - timing.beganMs;
+    this.count(timing, ms - timing.answerMs);
+    if (timing.slow === undefined && ms < config.slowRequestMs) return;
+    const slow = timing.slow ?? this.#describe(timing, request, reply);
+    slowLog.add({ ...slow, ms, ...(timing.client && { client: timing.client.identity }) });
+  }
+
+  #answer(
+    asked: HandledRequest,
+    whole: HandledReply,
+    beganMs: number,
+    passOn: (reply: HandledReply) => void,
+  ): void {
+    const { clock, config, meters, answered } = this.#parts;
+    // One of many is counted as what it is, a get or a put; the whole when it is done.
+    const isPart = whole.type === 'part' && 'requests' in asked;
+    const request = isPart ? asked.requests[whole.index]! : asked;
+    const reply = isPart ? whole.answer : whole;
+    const timing: Timing = {
+      op: request.type,
+      outcome: reply.type === 'failed' ? reply.code : 'ok',
+      beganMs,
+      answerMs: clock.monotonicMs() - beganMs,
+      slow: undefined,
+      client: undefined,
+      isTaken: false,
+      isCounted: false,
+    };
+    meters.answered(request, reply);
+    answered?.(request, reply, timing.answerMs);
+    const outerReply = this.#reply;
+    const outerTiming = this.#timing;
+    this.#reply = whole;
+    this.#timing = timing;
+    try {
+      const deadRows = reply.type === 'rows' ? (reply.deadRows ?? 0) : 0;
+      if (timing.answerMs >= config.slowRequestMs || deadRows >= SLOW_DEAD_ROWS)
+        timing.slow = this.#describe(timing, request, reply);
+      passOn(whole);
+      if (!timing.isTaken) this.end(timing, request, reply);
+    } finally {
+      this.#reply = outerReply;
+      this.#timing = outerTiming;
+    }
+  }
+
+  #describe(timing: Timing, request: HandledRequest, reply: HandledReply): SlowRequest {
+    const { keys, named } = this.#parts;
+    const isPlain = reply.type === 'keys' || reply.type === 'admin-is';
+    // After the callback it is too late to keep the request's story.
+    const name = timing === this.#timing ? named?.() : undefined;
+    return {
+      op: timing.op,
+      command: commandOf(request),
+      ms: timing.answerMs,
+      outcome: timing.outcome,
+      bytes: payloadBytesOf(request) + (isPlain ? payloadBytesOf(reply) : bytesOfReply(reply)),
+      ...('key' in request && { key: request.key }),
+      ...('group' in request && { key: request.group }),
+      ...(name !== undefined && { request: name }),
+      ...(reply.type === 'rows' && { deadRows: reply.deadRows ?? 0 }),
+      ...(reply.type === 'applied' && { logged: { acks: reply.acks, durable: reply.durable } }),
+      ...(reply.type === 'failed' && {
+        // The message may name the key.
+        logged: { details: reply.details, ...(keys === 'escaped' && { reason: reply.message }) },
+      }),
+    };
+  }
+}
+
+const commandOf = (request: HandledRequest): string => {
+  if (request.type === 'admin') return shownName(request.command);
+  if (request.type === 'put' && request.value === 'tombstone') return 'delete';
+  if (request.type !== 'operate') return request.type;
+  return shownName([...new Set(request.commands.map(({ name }) => name))].join('+'));
+};
