@@ -3,7 +3,7 @@ import * as assert from 'node:assert/strict';
 import type { Redis } from 'ioredis';
 import type { Client } from '../../src/client/index.ts';
 import type { State } from '../../src/core/datatypes/state.ts';
-import { SUM, fieldNames, oldCounter, oldHash } from './old-states.ts';
+import { SUM, fieldNames, oldCounter, oldHash, oldSiblings } from './old-states.ts';
 
 export const KEY = 'old';
 
@@ -17,7 +17,7 @@ export type Step = {
 
 export type Case = {
   readonly name: string;
-  readonly build: () => State;
+  readonly build: () => State | readonly State[];
   readonly steps: readonly Step[];
 };
 
@@ -71,6 +71,25 @@ const usual = (total: number): readonly Step[] => [
   BEGIN_ANEW,
 ];
 
+const DELETE: Step = {
+  name: 'delete()',
+  run: async (_redis, _nth, db) => void (await db.delete(KEY)),
+};
+
+const afterCut = (fields: number): readonly Case[] => {
+  const name = `hash, 1 year, ${fields} fields after a cut`;
+  const build = (): readonly State[] => oldSiblings(WRITERS['1 year'], fields);
+  const total = SUM * (WRITERS['1 year'] + 2);
+  const steps = [
+    step('HGET', (redis) => redis.hget(KEY, 'f0'), String(total)),
+    step('first HINCRBY', (redis) => redis.hincrby(KEY, 'f0', 1), total + 1),
+  ];
+  return [
+    { name, build, steps },
+    { name: `${name}, deleted`, build, steps: [DELETE, BEGIN_ANEW] },
+  ];
+};
+
 export const CASES: readonly Case[] = [
   ...(Object.keys(WRITERS) as Age[]).map((age) => counter(age)),
   ...(['1 year', '3 years'] as const).map((age) => counter(age, WRITERS[age] / 2)),
@@ -80,10 +99,7 @@ export const CASES: readonly Case[] = [
     step('HDEL of the rest', (redis) => redis.hdel(KEY, ...NAMES), 500),
     BEGIN_ANEW,
   ]),
-  hash('1 year', ', by the client', () => [
-    { name: 'delete()', run: async (_redis, _nth, db) => void (await db.delete(KEY)) },
-    BEGIN_ANEW,
-  ]),
+  hash('1 year', ', by the client', () => [DELETE, BEGIN_ANEW]),
   hash('1 year', ', by a script', () => [
     step(
       'HVALS',
@@ -100,4 +116,5 @@ export const CASES: readonly Case[] = [
     step('HSET of all', (redis) => redis.hset(KEY, allAt(0)), 0),
     BEGIN_ANEW,
   ]),
+  ...[200, NAMES.length].flatMap(afterCut),
 ];

@@ -16,7 +16,7 @@ import { EMPTY_STATE, compareDotted } from '../../src/core/datatypes/state.ts';
 import type { Field, State } from '../../src/core/datatypes/state.ts';
 import { typedValueOf } from '../../src/core/datatypes/typed-writes.ts';
 import { encodeRecord } from '../../src/core/record/record-bytes.ts';
-import { EMPTY_RECORD, contextOf, write } from '../../src/core/record/record.ts';
+import { EMPTY_RECORD, contextOf, merge, write } from '../../src/core/record/record.ts';
 import { segmentIdOf } from '../../src/core/record/segment-list.ts';
 import type { SegmentId } from '../../src/core/record/segment-list.ts';
 import { COLLECTIONS, DATATYPES } from '../../src/core/ring/features.ts';
@@ -30,9 +30,9 @@ export const SUM = 50;
 export const writerAt = (nth: number): string =>
   createHash('md5').update(String(nth)).digest('hex').slice(0, 16);
 
-/** A SET has removed the runs of the first `reset` writers. */
-export const oldCounter = (writers: number, reset = 0): State => {
-  const ids = Array.from({ length: writers }, (_, nth) => writerAt(nth));
+/** A SET has removed the runs of the first `reset` writers. The last writer is number `last`. */
+export const oldCounter = (writers: number, reset = 0, last = writers - 1): State => {
+  const ids = Array.from({ length: writers }, (_, nth) => writerAt(nth < writers - 1 ? nth : last));
   const runs = ids.map((writer) => ({ writer, seq: WRITES, since: 1, sum: BigInt(SUM) }));
   const markOf = (id: string): string => actorId(startId(id), 0) + WRITES.toString(16);
   return {
@@ -48,8 +48,8 @@ export const oldCounter = (writers: number, reset = 0): State => {
 export const fieldNames = (count: number): string[] =>
   Array.from({ length: count }, (_, at) => `f${at}`);
 
-export const oldHash = (writerCount: number, fieldCount: number): State => {
-  const { writers, counter } = oldCounter(writerCount);
+export const oldHash = (writerCount: number, fieldCount: number, last = writerCount - 1): State => {
+  const { writers, counter } = oldCounter(writerCount, 0, last);
   // The counter is read back from a segment, so that it is encoded only once.
   const one = SegmentedMap.of(FIELDS, [['', { values: [], counter }]]);
   const field: Field = one.copy().get('')!;
@@ -57,24 +57,32 @@ export const oldHash = (writerCount: number, fieldCount: number): State => {
     FIELDS,
     fieldNames(fieldCount).map((name) => [name, field]),
   );
-  const dot = { writer: writerAt(writerCount - 1), seq: WRITES };
+  const dot = { writer: writerAt(last), seq: WRITES };
   const fields = whole(all.sealed(dot, DEFAULT_CONFIG.collections.inlineBytesMax));
   return { ...EMPTY_STATE, writers, fields };
 };
 
-/** A record of `state` with its segments, as a backup holds it. */
-export const bundleOf = (state: State, nowMs: number): Uint8Array => {
+/** The two sides of a cut, on each of which one more writer has incremented every field. */
+export const oldSiblings = (writerCount: number, fieldCount: number): readonly State[] =>
+  [0, 1].map((side) => oldHash(writerCount + 1, fieldCount, writerCount + side));
+
+/** A record of one state or of concurrent ones, with its segments, as a backup holds it. */
+export const bundleOf = (states: State | readonly State[], nowMs: number): Uint8Array => {
   const segments = new Map<SegmentId, Uint8Array>();
-  const value = typedValueOf(state, (segment) => {
-    const id = segmentIdOf(nodeDigest.md5, segment);
-    segments.set(id, segment);
-    return id;
+  const records = [states].flat().map((state, at) => {
+    const value = typedValueOf(state, (segment) => {
+      const id = segmentIdOf(nodeDigest.md5, segment);
+      segments.set(id, segment);
+      return id;
+    });
+    const ids = { actor: actorId(startId(writerAt(at)), 0), putId: putId(writerAt(at)) };
+    const mint = { ...ids, ...value, writtenAt: nowMs, nowMs, mode: 'causal' } as const;
+    const written = write(EMPTY_RECORD, contextOf(EMPTY_RECORD), mint);
+    if (written.type !== 'minted') throw new Error(`the first write was ${written.type}`);
+    return written.record;
   });
-  const ids = { actor: actorId(startId(writerAt(0)), 0), putId: putId(writerAt(0)) };
-  const mint = { ...ids, ...value, writtenAt: nowMs, nowMs, mode: 'causal' } as const;
-  const written = write(EMPTY_RECORD, contextOf(EMPTY_RECORD), mint);
-  if (written.type !== 'minted') throw new Error(`the first write was ${written.type}`);
-  return encodeBundle({ record: encodeRecord(written.record, 'with-values'), segments });
+  const record = records.reduce((a, b) => merge(a, b));
+  return encodeBundle({ record: encodeRecord(record, 'with-values'), segments });
 };
 
 /** Writes a backup of one key into `dir`, for `coterie restore`. */

@@ -1,6 +1,6 @@
 /**
- * A counter with many runs, as it lies in a segment (RULES T3). It is summed and changed in its
- * bytes, since decoding a run costs far more than passing over it.
+ * A counter with many runs, as it lies in a segment (RULES T3). It is summed, changed and merged
+ * in its bytes, since decoding a run costs far more than passing over it.
  *
  *   counter   count │ runs │ count │ removed runs      each list sorted by writer, then seq
  *   run       writer (8) │ seq │ since │ length │ digits of the sum │ its zero bits, in a score
@@ -9,6 +9,7 @@ import { ByteWriter } from '../base/byte-writer.ts';
 import { uint32At, varintAt } from '../base/bytes.ts';
 import { byteString } from '../base/ids.ts';
 import { tally } from '../base/slices.ts';
+import { sharedLength } from './segments/entries.ts';
 import type { Counter, Run, WriterId } from './state.ts';
 
 export type CounterCodec = {
@@ -26,6 +27,9 @@ export const wordsOf = (writer: WriterId): WriterWords => ({
   low: parseInt(writer.slice(8) || '-1', 16),
 });
 
+/** The writers of which a state lacks writes that another has, sorted, each with the last that it has. */
+export type Lag = readonly (WriterWords & { readonly seq: number })[];
+
 /** What it costs to pass over one run. */
 const PASS_STEPS = 3;
 /** Sums of up to so many digits can be added as floats, millions of them, without rounding. */
@@ -42,6 +46,12 @@ export class EncodedCounter implements Counter {
   constructor(bytes: Uint8Array, codec: CounterCodec) {
     this.bytes = bytes;
     this.codec = codec;
+  }
+
+  static of(counter: Counter, codec: CounterCodec): EncodedCounter {
+    return counter instanceof EncodedCounter && counter.codec === codec
+      ? counter
+      : new EncodedCounter(codec.encode(counter), codec);
   }
 
   get decoded(): Counter {
@@ -102,7 +112,7 @@ export class EncodedCounter implements Counter {
 
   /** Replaces the runs of one writer by those of `own`. */
   with(writer: WriterWords, own: Counter): EncodedCounter {
-    const source = new EncodedCounter(this.codec.encode(own), this.codec);
+    const source = EncodedCounter.of(own, this.codec);
     const lists = [new RunList(), new RunList()];
     let [at, ownAt] = [0, 0];
     for (const list of lists) {
@@ -134,7 +144,54 @@ export class EncodedCounter implements Counter {
     list.addPassed(rest, () => rest.finish());
     return new EncodedCounter(joined([new RunList(), list]), this.codec);
   }
+
+  /** T2: `lag` is that of this counter's state behind the other's, and `otherLag` the reverse. */
+  merged(other: EncodedCounter, lag: Lag, otherLag: Lag): EncodedCounter {
+    const [left, right] = [new RunCursor(this, 0), new RunCursor(other, 0)];
+    const runs = mergedRuns(left, right, lag, otherLag);
+    const removed = mergedRemoved(new RunCursor(this, left.at), new RunCursor(other, right.at));
+    return new EncodedCounter(joined([runs, removed]), this.codec);
+  }
 }
+
+/** A run stays if both sides hold it, or if the side that lacks it has not seen it. */
+const mergedRuns = (left: RunCursor, right: RunCursor, leftLag: Lag, rightLag: Lag): RunList => {
+  const list = new RunList();
+  const [isNewToLeft, isNewToRight] = [isNewTo(leftLag), isNewTo(rightLag)];
+  while (!left.isDone || !right.isDone) {
+    if (list.addShared(left, right)) continue;
+    const order = left.isDone ? 1 : right.isDone ? -1 : left.compareDot(right);
+    if (order === 0 || (order < 0 && isNewToRight(left))) list.add(left);
+    else if (order > 0 && isNewToLeft(right)) list.add(right);
+    if (order <= 0) left.next();
+    if (order >= 0) right.next();
+  }
+  return list;
+};
+
+/** The returned test must be given the runs in their order. */
+const isNewTo = (lag: Lag): ((run: RunCursor) => boolean) => {
+  tally(PASS_STEPS * lag.length);
+  let at = 0;
+  return (run) => {
+    while (at < lag.length && run.compareWriter(lag[at]!) > 0) at++;
+    return at < lag.length && run.isOf(lag[at]!) && run.seq > lag[at]!.seq;
+  };
+};
+
+/** The removed runs of both sides, each in its longest form. */
+const mergedRemoved = (left: RunCursor, right: RunCursor): RunList => {
+  const list = new RunList();
+  while (!left.isDone && !right.isDone) {
+    if (list.addShared(left, right)) continue;
+    const order = left.compareRun(right);
+    list.add((order || right.seq - left.seq) < 0 ? left : right);
+    if (order <= 0) left.next();
+    if (order >= 0) right.next();
+  }
+  for (const rest of [left, right]) list.addPassed(rest, () => rest.finish());
+  return list;
+};
 
 /** Short sums are added up as floats, which is much faster. */
 class Total {
@@ -206,12 +263,30 @@ class RunCursor {
 
   /** Zero for two forms of one run. A writer's runs never overlap, so lists have this order too. */
   compareRun(other: RunCursor): number {
-    const { bytes, at } = this;
-    return (
-      uint32At(bytes, at) - uint32At(bytes, other.at) ||
-      uint32At(bytes, at + 4) - uint32At(bytes, other.at + 4) ||
-      this.since - other.since
-    );
+    return this.#compareWriters(other) || this.since - other.since;
+  }
+
+  compareDot(other: RunCursor): number {
+    return this.#compareWriters(other) || this.seq - other.seq;
+  }
+
+  /** Takes both cursors past the next runs, as long as those have the same bytes. */
+  passShared(other: RunCursor): void {
+    const { bytes, hasZeroBits } = this;
+    const most = Math.min(this.left, other.left);
+    if (most === 0) return;
+    const sharedEnd = this.at + sharedLength(bytes, this.at, other.bytes, other.at);
+    let { at } = this;
+    let count = 0;
+    for (; count < most; count++) {
+      const end = afterSum(bytes, sumAt(bytes, at), hasZeroBits);
+      if (end > sharedEnd) break;
+      at = end;
+    }
+    other.at += at - this.at;
+    other.left -= count;
+    this.at = at;
+    this.left -= count;
   }
 
   addTo(total: Total): void {
@@ -223,6 +298,13 @@ class RunCursor {
     let { at, left } = this;
     for (; left > 0; left--) at = addSum(bytes, sumAt(bytes, at), hasZeroBits, total);
     [this.at, this.left] = [at, left];
+  }
+
+  #compareWriters({ bytes, at }: RunCursor): number {
+    return (
+      uint32At(this.bytes, this.at) - uint32At(bytes, at) ||
+      uint32At(this.bytes, this.at + 4) - uint32At(bytes, at + 4)
+    );
   }
 
   /** Passes over the runs of the writers whose first byte is below `byte`. */
@@ -302,6 +384,14 @@ class RunList {
     const { bytes, at, left } = run;
     move();
     this.#append(bytes, at, run.at, left - run.left);
+  }
+
+  /** Adds the next runs that both cursors have alike, and returns whether there were any. */
+  addShared(run: RunCursor, other: RunCursor): boolean {
+    const { bytes, at, left } = run;
+    run.passShared(other);
+    if (run.left < left) this.#append(bytes, at, run.at, left - run.left);
+    return run.left < left;
   }
 
   #append(bytes: Uint8Array, at: number, end: number, count: number): void {

@@ -5,6 +5,8 @@
  * them. One that only one side holds was either removed by the other side, which then has seen its
  * dot, or is new to it. Strings need no dots: the later one wins, and `floor` hides those before it.
  */
+import { EncodedCounter, wordsOf } from './encoded-counter.ts';
+import type { Lag } from './encoded-counter.ts';
 import { firstIndex } from './segments/entries.ts';
 import { mergeSegmented } from './segments/merge.ts';
 import type { MergeEntry, Side } from './segments/merge.ts';
@@ -17,6 +19,7 @@ import {
   NO_FIELD,
   compareDotted,
   compareStamps,
+  isCounting,
   isLive,
   longestRuns,
   setLastWrite,
@@ -34,8 +37,15 @@ export const mergeStates = (a: State, b: State): State => {
     if (kept.length === 0) return added.length === right.length ? right : added;
     return [...kept, ...added].sort(compareDotted);
   };
+  let lags: readonly [Lag, Lag] | undefined;
   const counter = (left: Counter, right: Counter): Counter => {
     if (left === right) return left;
+    const either = left instanceof EncodedCounter ? left : right;
+    if (either instanceof EncodedCounter) {
+      const { codec } = either;
+      lags ??= [lagOf(a, b), lagOf(b, a)];
+      return EncodedCounter.of(left, codec).merged(EncodedCounter.of(right, codec), ...lags);
+    }
     const runs = dotted(left.runs, right.runs);
     if (runs === left.runs && right.removed.length === 0) return left;
     if (runs === right.runs && left.removed.length === 0) return right;
@@ -46,7 +56,7 @@ export const mergeStates = (a: State, b: State): State => {
     const merged = { values, counter: counter(left.counter, right.counter) };
     if (values === left.values && merged.counter === left.counter && isLive(left)) return left;
     if (values === right.values && merged.counter === right.counter && isLive(right)) return right;
-    return isLive(merged) || merged.counter.removed.length > 0 ? merged : undefined;
+    return isLive(merged) || isCounting(merged.counter) ? merged : undefined;
   };
   const floor = compareStamps(a.floor, b.floor) < 0 ? b.floor : a.floor;
   return {
@@ -75,6 +85,12 @@ export const mergeStates = (a: State, b: State): State => {
 
 const hasSeen = ({ writers }: State, { writer, seq }: Dotted): boolean =>
   (writers.get(writer)?.seq ?? 0) >= seq;
+
+const lagOf = (state: State, other: State): Lag =>
+  [...other.writers]
+    .flatMap(([writer, { seq }]) => (hasSeen(state, { writer, seq }) ? [] : writer))
+    .toSorted()
+    .map((writer) => ({ seq: state.writers.get(writer)?.seq ?? 0, ...wordsOf(writer) }));
 
 const holds = (list: readonly Dotted[], dot: Dotted): boolean => {
   const found = list[firstIndex(list.length, (at) => compareDotted(list[at]!, dot) >= 0)];

@@ -132,15 +132,11 @@ export class Entries {
   }
 
   isSameAt(index: number, other: Entries, otherIndex: number): boolean {
-    const { bytes } = this;
-    const others = other.bytes;
-    const end = this.#offsets[3 * index + 3]!;
-    let otherAt = other.#offsets[3 * otherIndex]!;
+    const at = this.#offsets[3 * index]!;
+    const length = this.#offsets[3 * index + 3]! - at;
+    const otherAt = other.#offsets[3 * otherIndex]!;
     // An entry begins with its lengths, so entries of unequal length differ there.
-    for (let at = this.#offsets[3 * index]!; at < end; at++) {
-      if (bytes[at] !== others[otherAt++]) return false;
-    }
-    return true;
+    return sharedLength(this.bytes, at, other.bytes, otherAt, length) === length;
   }
 
   totals(): Totals {
@@ -169,6 +165,29 @@ export class Entries {
     return length - sortKey.length;
   }
 }
+
+/** After so many equal bytes, it pays to make views that compare four at a time. */
+const BYTEWISE_MAX = 128;
+
+/** How many bytes of `a` from `aAt` on equal those of `b` from `bAt` on, up to `lengthMax`. */
+export const sharedLength = (
+  a: Uint8Array,
+  aAt: number,
+  b: Uint8Array,
+  bAt: number,
+  lengthMax = a.length,
+): number => {
+  const most = Math.min(lengthMax, a.length - aAt, b.length - bAt);
+  let length = 0;
+  while (length < most && a[aAt + length] === b[bAt + length]) {
+    if (++length !== BYTEWISE_MAX) continue;
+    const left = new DataView(a.buffer, a.byteOffset + aAt);
+    const right = new DataView(b.buffer, b.byteOffset + bAt);
+    while (length + 4 <= most && left.getInt32(length, true) === right.getInt32(length, true))
+      length += 4;
+  }
+  return length;
+};
 
 /** Binary search for the index from which `isReached` holds; `length` if it holds for none. */
 export const firstIndex = (length: number, isReached: (index: number) => boolean): number => {
