@@ -59,6 +59,8 @@ type Reader = {
 /** So many segments are prefetched one by one, and then all of the record. */
 const SINGLE_PREFETCHES_MAX = knob('segments.singlePrefetches', 4, [0, 1]);
 
+const CHECKED_BYTES_MAX = knob('audit.segmentBytes', 8 * 2 ** 20, [500]);
+
 const NO_IDS: ReadonlySet<SegmentId> = new Set();
 
 /** So many collections may change in one stage `apply`, and still send their new segments ahead. */
@@ -273,6 +275,24 @@ export class SegmentStore {
 /** Whether all segments of a committed row are sound on disk. */
 export const hasItsSegments = (disk: Disk, recordName: Uint8Array, row: Row): boolean =>
   [...idsOf(row)].every((id) => onDisk(disk, recordName, id) !== undefined);
+
+/** Checks the segments of a row whose ids sort behind `after`. Of many it checks some, and says how far. */
+export const checkSegments = (
+  disk: Disk,
+  recordName: Uint8Array,
+  row: Row,
+  after: SegmentId = '',
+): 'sound' | 'damaged' | { readonly after: SegmentId } => {
+  const ids = [...idsOf(row)].filter((id) => id > after).toSorted();
+  let bytes = 0;
+  for (const id of ids) {
+    const segment = onDisk(disk, recordName, id);
+    if (segment === undefined) return 'damaged';
+    bytes += segment.length;
+    if (bytes >= CHECKED_BYTES_MAX.value && id !== ids.at(-1)) return { after: id };
+  }
+  return 'sound';
+};
 
 /** The names in the table `segments` of all that a row needs. */
 export const segmentNamesOf = (digest: Digest, recordName: Uint8Array, row: Row): Uint8Array[] =>

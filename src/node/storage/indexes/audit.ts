@@ -34,7 +34,7 @@ import { isLargeLeaf, rowsOfLeaves } from '../rows/leaf-rows.ts';
 import { leafHash } from './forest.ts';
 import { EMPTY_RECORD } from '../../../core/record/record.ts';
 import { compareBytes } from '../../../core/quorum/key-page.ts';
-import { hasItsSegments } from '../collections/segment-store.ts';
+import { checkSegments } from '../collections/segment-store.ts';
 
 type AuditParts = LeafParts & { readonly forest: Forest };
 
@@ -107,18 +107,29 @@ export class Audit {
         misplaced.push(name);
         continue;
       }
+      const before = last.name;
       last.name = name;
       const key = keyOfRecordKey(name);
       if (key === unfound || memtable.record(key) !== undefined) continue;
       const hash = hashOfRow(digest, value, name);
+      const count = countOf(at);
+      const checked = count.begun?.key === key ? count.begun.after : undefined;
       // A read that has missed a key waits for this, and has no use for the segments of others.
-      const isSound =
-        hash !== 'corrupt' &&
-        (unfound !== undefined || hasItsSegments(this.#parts, name, new Row(value, hash)));
-      if (isSound) countOf(at).hash ^= hash;
+      const segments =
+        hash === 'corrupt' || unfound !== undefined
+          ? undefined
+          : checkSegments(this.#parts, name, new Row(value, hash), checked);
+      if (typeof segments === 'object') {
+        // The leaf is left before this row, which counts once its last segment is checked.
+        count.begun = { key, after: segments.after };
+        leftAt = before ?? count.after ?? leafRange(partition, at, partitions).from;
+        [next, rows] = [at, rows - 1];
+        break;
+      }
+      if (hash !== 'corrupt' && segments !== 'damaged') count.hash ^= hash;
       else {
         damaged.push(key);
-        countOf(at).damaged.add(key);
+        count.damaged.add(key);
       }
     }
     for (const { place, row } of memtable.recordsIn(partition).values()) {

@@ -6,6 +6,7 @@
 import type { Key, PartitionId } from '../../../core/base/ids.ts';
 import { LEAVES, NO_HASH } from '../../../core/merkle/merkle.ts';
 import { compareBytes } from '../../../core/quorum/key-page.ts';
+import type { SegmentId } from '../../../core/record/segment-list.ts';
 import type { Place, Slot } from '../rows/stored.ts';
 
 export type LeafId = Pick<Place, 'partition' | 'leaf'>;
@@ -13,6 +14,8 @@ export type LeafId = Pick<Place, 'partition' | 'leaf'>;
 export type LeafCount = LeafId & {
   /** The name of the last row that is counted; undefined before the first. */
   after: Uint8Array | undefined;
+  /** The next row, if its segments are checked only up to an id. */
+  begun?: { readonly key: Key; readonly after: SegmentId };
   hash: bigint;
   /** Rows up to there that are damaged, and so not in `hash`. */
   readonly damaged: Set<Key>;
