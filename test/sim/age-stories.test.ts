@@ -1,11 +1,20 @@
 /** Keys with many writers, and housekeeping between frequent restarts (RULES T3, T4, A9). */
 import * as assert from 'node:assert/strict';
 import { deployed } from '../../bench/age/deploys.ts';
-import { SUM, bundleOf, fieldNames, oldCounter, oldHash } from '../../bench/age/old-states.ts';
+import {
+  SUM,
+  bundleOf,
+  fieldNames,
+  oldCounter,
+  oldHash,
+  oldSiblings,
+} from '../../bench/age/old-states.ts';
 import { bytesOfKey, keyOfText } from '../../src/core/base/ids.ts';
 import { withKnobs } from '../../src/core/base/knobs.ts';
+import { EncodedCounter } from '../../src/core/datatypes/encoded-counter.ts';
 import { LEAVES } from '../../src/core/merkle/merkle.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
+import { MergedStates } from '../../src/node/storage/collections/merged-states.ts';
 import { Audit } from '../../src/node/storage/indexes/audit.ts';
 import { ExpirySweep } from '../../src/node/storage/store/expiry-sweep.ts';
 import { RecordStore } from '../../src/node/storage/store/record-store.ts';
@@ -72,6 +81,121 @@ age('a DEL of an old hash beside HINCRBY leaves only the increments that it did 
     NAMES.map(() => '1'),
   );
 });
+
+/** Returns how often `task` calls a method, in all and at most within one turn of `host`. */
+const callsOf = (owner, name, host, task) => {
+  const [method, byTurn] = [owner[name], new Map()];
+  let all = 0;
+  owner[name] = function (...args) {
+    const { turns } = host.node.turns.counts;
+    byTurn.set(turns, (byTurn.get(turns) ?? 0) + 1);
+    all += 1;
+    return method.apply(this, args);
+  };
+  try {
+    task();
+  } finally {
+    owner[name] = method;
+  }
+  return { all, most: Math.max(...byTurn.values()) };
+};
+
+const LOW_LIMITS = { 'delete.loadedAtOnceBytes': 1000, 'script.unloadedSteps': 20_000 };
+const loadingAhead = (story) => () => withKnobs(LOW_LIMITS, story);
+/** What it costs at least to load the old hash. */
+const LOAD_STEPS = 3 * WRITERS * NAMES.length;
+
+age(
+  'a plain delete merges the siblings of an old hash once, in slices',
+  loadingAhead(() => {
+    const { world, run, put, first } = holding(oldSiblings(WRITERS, NAMES.length), SHORT_TURNS);
+    const { all, most } = callsOf(EncodedCounter.prototype, 'merged', world.hosts[first], () =>
+      assert.equal(codeOf(put(first, '', { key: KEY, value: 'tombstone' }, 500)), 'applied'),
+    );
+    assert.equal(all, NAMES.length);
+    assert.ok(most < all / 10, `${most} at once`);
+    assert.equal(run(first, 'hlen'), 0);
+  }),
+);
+
+age(
+  'a node that begins to stop refuses the delete for which it is loading',
+  loadingAhead(() => {
+    const { world, run, put, first, second } = holding(oldHash(WRITERS, NAMES.length), SHORT_TURNS);
+    const { node } = world.hosts[first];
+    node.turns.later = (task) => {
+      delete node.turns.later;
+      node.turns.later(task);
+      node.stop(() => undefined);
+    };
+    assert.equal(codeOf(put(first, '', { key: KEY, value: 'tombstone' }, 500)), 'GOING_AWAY');
+    assert.equal(run(second, 'hlen'), NAMES.length);
+  }),
+);
+
+age(
+  'an expired old hash is loaded in slices, and then removed',
+  loadingAhead(() => {
+    const { world, run, first } = holding(oldHash(WRITERS, NAMES.length), SHORT_TURNS);
+    const host = world.hosts[first];
+    run(first, 'pexpire 2000');
+    const check = metered(host);
+    until(
+      world,
+      'the removal',
+      () => host.node.recordOf(KEY).siblings[0].expiresAt === 0,
+      120_000,
+      500,
+    );
+    check(LOAD_STEPS);
+  }),
+);
+
+age('two large merges do not evict each other, and a third adds no memory', () => {
+  const { world, first } = holding(oldSiblings(WRITERS, 10));
+  const { node, clock } = world.hosts[first];
+  const merges = new MergedStates(1);
+  const stateOf = (key, laterMs) =>
+    merges.stateOf(key, node.recordOf(KEY), clock.wallMs() + laterMs, node.segmentsOf(KEY));
+  const earliest = stateOf('a', 0);
+  const { bytes } = merges;
+  for (const key of ['b', 'c', 'b']) stateOf(key, 1);
+  assert.ok(stateOf('a', 2) === earliest);
+  assert.equal(merges.bytes, 2 * bytes);
+  stateOf('c', 61_000);
+  assert.equal(merges.bytes, bytes);
+});
+
+age('the scrub checks an old hash in steps, beside writes and up to its last segment', () =>
+  withKnobs({ 'audit.segmentBytes': 100_000 }, () => {
+    const config = { scrubIntervalMs: 2000, scrubPaceMs: 100 };
+    const { world, run, first } = holding(oldHash(WRITERS, NAMES.length), {
+      config,
+      writeLog: NO_LOG,
+    });
+    const { node, disk } = world.hosts[first];
+    const { look } = Audit.prototype;
+    let unfinished = 0;
+    Audit.prototype.look = function (...args) {
+      const found = look.apply(this, args);
+      unfinished += Number(found.isWithinLeaf);
+      return found;
+    };
+    try {
+      const rounds = node.status().scrub.rounds + 2;
+      const isThrough = () =>
+        run(first, 'hincrby f0 1') > 0 && node.status().scrub.rounds >= rounds;
+      until(world, 'two rounds', isThrough, 60_000, 500);
+    } finally {
+      Audit.prototype.look = look;
+    }
+    assert.ok(unfinished >= 10, `${unfinished} steps`);
+    assert.equal(node.status().scrub.miscounted + node.status().damaged, 0);
+    const last = disk.platter.range('segments', { limit: Infinity }).at(-1).key;
+    disk.damage('segments', (name) => name.join() === last.join(), 'flip');
+    until(world, 'it is found', () => node.status().damaged > 0, 20_000, 200);
+  }),
+);
 
 const notesOf = ({ node }) => node.status().notes.join('\n');
 

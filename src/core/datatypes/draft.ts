@@ -89,6 +89,11 @@ export class Draft {
     this.#write = write;
   }
 
+  /** The state that it was made from. */
+  get before(): State {
+    return this.#before;
+  }
+
   get nowMs(): number {
     return this.#write.nowMs;
   }

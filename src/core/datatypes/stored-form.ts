@@ -38,6 +38,20 @@ export function* prepared({ members, fields, sorted, list }: State): Slices<void
   }
 }
 
+export const isMostlyRuns = ({ fields, sorted }: State): boolean =>
+  [fields, sorted?.scores].some(
+    (entries) => entries instanceof SegmentedMap && entries.isMostlyRuns,
+  );
+
+/** Merges and loads the fields or scores, if they are mostly runs (T3). */
+export function* loadedCounters({ fields, sorted }: State): Slices<void> {
+  for (const entries of [fields, sorted?.scores]) {
+    if (!(entries instanceof SegmentedMap)) continue;
+    yield* entries.merge();
+    if (entries.isMostlyRuns) yield* entries.held();
+  }
+}
+
 /** Returns members or fields as a write stores them: in segments, or inline in the state (L1). */
 export function* storedForm<T extends Field | readonly Dotted[]>(
   kind: EntryKind<T>,

@@ -1,6 +1,7 @@
 /** How a typed state becomes a sibling, and what a plain put does to a typed record (RULES T4–T6). */
 import { whole } from '../base/slices.ts';
 import type { PutId } from '../base/ids.ts';
+import { isDead } from '../record/reap.ts';
 import { expired, knowsPut, liveSiblings } from '../record/record.ts';
 import type { CausalContext, Mint, RecordOfKey, Sibling } from '../record/record.ts';
 import type { Dot } from '../record/vector.ts';
@@ -8,7 +9,7 @@ import { contentTypeOf, datatypeOf, expiryOf } from './content.ts';
 import { Draft } from './draft.ts';
 import type { Write } from './draft.ts';
 import { NO_LIMITS } from './limits.ts';
-import { stateOf, typedStateOf } from './record-state.ts';
+import { typedStateOf } from './record-state.ts';
 import type { SegmentSource } from './segments/segment.ts';
 import { encodeState } from './state-bytes.ts';
 import type { SegmentSink } from './state-bytes.ts';
@@ -74,20 +75,24 @@ export type PutOverTyped =
 
 /**
  * T6: a delete, and a last-write-wins put, replace the typed siblings by a typed one that remembers
- * what they removed. Undefined if the put is to be written as it is.
+ * what they removed. Undefined if the put is to be written as it is. `recordState` gives the state
+ * of the record.
  */
 export const putOverTyped = (
   record: RecordOfKey,
   context: CausalContext,
   mint: Mint,
   minting: Omit<Minting, 'putId'>,
-  source?: SegmentSource,
+  source: SegmentSource,
+  recordState: () => State,
 ): PutOverTyped | undefined => {
   const { value, putId } = mint;
   if (knowsPut(record, putId)) return undefined;
-  const state = typedStateOf(record, minting.nowMs, source);
+  // The state of the record may be merged already, and mostly is that of its typed siblings.
+  const isSame = record.siblings.every((it) => it.isTyped) && !isDead(record, minting.nowMs);
+  const state = isSame ? recordState() : typedStateOf(record, minting.nowMs, source);
   if (value !== 'tombstone') {
-    const type = contentTypeOf(stateOf(record, minting.nowMs, source), minting.nowMs);
+    const type = contentTypeOf(recordState(), minting.nowMs);
     if (type !== 'none' && type !== 'string') return { type: 'wrong type', found: type };
     const isLater = mint.writtenAt >= (state.strings.at(-1)?.stamp.time ?? 0);
     // As in A8, a retry may be overwritten elsewhere already, and must replace nothing.

@@ -21,7 +21,7 @@ export type RoutingComponents = {
 
 type Dependencies = Pick<
   RuntimeComponents,
-  'self' | 'config' | 'clock' | 'trace' | 'stages' | 'turns' | 'prefixDefaults'
+  'self' | 'config' | 'clock' | 'trace' | 'stages' | 'turns' | 'state' | 'prefixDefaults'
 > &
   Pick<ClusterComponents, 'ring' | 'phases' | 'clocks' | 'deadlines' | 'peers'> &
   Pick<StorageComponents, 'store' | 'witness'> &
@@ -67,6 +67,9 @@ export const composeRouting = (
       config,
       ring,
       phases: dependencies.phases,
+      clocks: dependencies.clocks,
+      turns: dependencies.turns,
+      state: dependencies.state,
       replica,
       store,
       rounds,

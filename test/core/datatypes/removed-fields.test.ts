@@ -1,8 +1,10 @@
 /** Keys with many writers: what deletes remember, and that counters work the same when encoded. */
 import * as assert from 'node:assert/strict';
 import * as fc from 'fast-check';
-import { SUM, fieldNames, oldCounter } from '../../../bench/age/old-states.ts';
+import { SUM, fieldNames, oldCounter, oldSiblings } from '../../../bench/age/old-states.ts';
+import { bytesOfString } from '../../../src/core/base/ids.ts';
 import { withKnobs } from '../../../src/core/base/knobs.ts';
+import { counted, whole } from '../../../src/core/base/slices.ts';
 import { incrementsOf } from '../../../src/core/datatypes/counter.ts';
 import { EncodedCounter } from '../../../src/core/datatypes/encoded-counter.ts';
 import { encodeState } from '../../../src/core/datatypes/state-bytes.ts';
@@ -138,15 +140,20 @@ old('encoded counters give the results and the bytes of decoded ones', () => {
       fc.constant(['del']),
     );
   const side = fc.nat(3);
-  for (const line of [
-    lineOf(HASH, by, (it) => ['hset', it, 3], 'hdel'),
-    lineOf(SCORES, fc.oneof(by, fc.constantFrom(0.1, 1e200)), (it) => ['zadd', 3, it], 'zrem'),
+  for (const [kind, line] of [
+    [HASH, lineOf(HASH, by, (it) => ['hset', it, 3], 'hdel')],
+    [
+      SCORES,
+      lineOf(SCORES, fc.oneof(by, fc.constantFrom(0.1, 1e200)), (it) => ['zadd', 3, it], 'zrem'),
+    ],
   ]) {
     const steps = fc.array(fc.tuple(side, side, line), { minLength: 30, maxLength: 60 });
-    const check = (history, runsMax) => {
-      const outcomes = [2, Infinity].map((bytes) =>
+    const check = (history, runsMax, decodedBytes, age) => {
+      const outcomes = [decodedBytes, Infinity].map((bytes) =>
         withKnobs({ 'counter.decodedBytes': bytes, 'delete.removedRuns': runsMax }, () => {
-          const [store, states] = [storeOf(1), Array(4).fill(EMPTY_STATE)];
+          const store = storeOf(1);
+          const earlier = WRITERS.slice(0, age).map((it) => it * 2 ** 32);
+          const states = Array(4).fill(aged(store, kind, earlier, ['a', 'b']));
           return history.map(([at, from, command]) => {
             const writer = [1, 2 ** 31, 2 ** 56, 2 ** 63][at];
             const { state, results } = store.run(mergeStates(states[at], states[from]), writer, [
@@ -158,15 +165,52 @@ old('encoded counters give the results and the bytes of decoded ones', () => {
       );
       assert.deepEqual(...outcomes);
     };
-    fc.assert(fc.property(steps, fc.constantFrom(2, 100), check), { numRuns: 30 });
+    const terms = [fc.constantFrom(2, 100), fc.constantFrom(2, 40), fc.constantFrom(0, 15)];
+    fc.assert(fc.property(steps, ...terms, check), { numRuns: 30 });
   }
 });
+
+old('the merge of old hashes decodes no run', () => {
+  const { fields } = mergeStates(...oldSiblings(1000, 10));
+  const cost = { steps: 0 };
+  whole(counted(fields.merge(), cost));
+  assert.ok(cost.steps < 20 * 1000 * 10, `${cost.steps} steps`);
+  assert.equal(incrementsOf(fields.get('f3').counter), BigInt(1002 * SUM));
+});
+
+old('a script that reads much of an old hash runs again once it is loaded, and writes once', () =>
+  withKnobs({ 'script.unloadedSteps': 5000 }, () => {
+    const loadsOfRuns = [];
+    const run = ({ keys, argv: [last] }, call) => {
+      const caller = { isReadOnly: false, charge: () => undefined };
+      const before = store.counts.loads;
+      try {
+        call(
+          [bytesOfString('hincrby'), ...keys, ...['f0', '1'].map((it) => bytesOfString(it))],
+          caller,
+        );
+        return call([last, ...keys], caller);
+      } finally {
+        loadsOfRuns.push(store.counts.loads - before);
+      }
+    };
+    const store = storeOf(64, Infinity, { run });
+    const before = aged(store, HASH, WRITERS, fieldNames(200));
+    const short = store.after(before, DELETER, ['eval', '', 'hlen']);
+    assert.deepEqual(loadsOfRuns.splice(0), [1]);
+    const long = store.after(short, DELETER, ['eval', '', 'hvals']);
+    assert.ok(loadsOfRuns[0] < 50, `${loadsOfRuns[0]} loads`);
+    assert.deepEqual(loadsOfRuns.slice(1), [0]);
+    assert.equal(store.read(long, 'hget', 'f0'), '302');
+  }),
+);
 
 old('an encoded counter that is cut short is an error', () => {
   const { bytes, codec } = aged(storeOf(64), HASH).fields.get('f0').counter;
   for (let length = 1; length < bytes.length; length++) {
     const cut = new EncodedCounter(bytes.subarray(0, length), codec);
     assert.throws(() => cut.increments(), RangeError);
+    assert.throws(() => cut.merged(new EncodedCounter(bytes, codec), [], []), RangeError);
     assert.throws(() => cut.only([]), RangeError);
   }
 });

@@ -1,15 +1,17 @@
 /** Lua scripts of one key, or of none: which commands they may call, and what those answer. */
 import { nameOfKey } from '../../base/databases.ts';
 import { byteString, bytesOfString } from '../../base/ids.ts';
-import { AWAIT_BUDGET, isSliced, whole } from '../../base/slices.ts';
+import { knob } from '../../base/knobs.ts';
+import { AWAIT_BUDGET, isSliced, nextSlice, whole } from '../../base/slices.ts';
 import type { Slices } from '../../base/slices.ts';
 import type { Draft } from '../draft.ts';
 import type { Environment } from '../operation.ts';
 import { CommandError, resultOf } from '../results.ts';
 import type { ErrorResult, Result } from '../results.ts';
+import { isMostlyRuns, loadedCounters } from '../stored-form.ts';
 import { DATA_COMMANDS } from './data.ts';
 import { bounded, ofCollections, optionOf, reading, writing } from './spec.ts';
-import type { Args, CommandSpec, CommandSpecs } from './spec.ts';
+import type { Args, CommandSpecs } from './spec.ts';
 
 export type Script = { readonly source: Uint8Array; readonly keys: Args; readonly argv: Args };
 
@@ -42,7 +44,12 @@ const OF_MANY_KEYS: ReadonlySet<string> = new Set(['del', 'unlink', 'exists', 't
 /** The key of a script, which only the commands that it calls may touch. */
 type Target = { readonly draft: Draft; readonly environment: Environment };
 
-const called = (words: Args, caller: Caller, nowMs: number, target: Target | undefined): Result => {
+function* called(
+  words: Args,
+  caller: Caller,
+  nowMs: number,
+  target: Target | undefined,
+): Slices<Result> {
   const [name, key, args] = [optionOf(words[0]!), words[1], words.slice(2)];
   if (name === 'ping' && args.length === 0) return key ?? { type: 'status', text: 'PONG' };
   if (name === 'time' && key === undefined) {
@@ -67,8 +74,8 @@ const called = (words: Args, caller: Caller, nowMs: number, target: Target | und
     throw new CommandError(OTHER_KEY);
   }
   const outcome = spec.run(target.draft, args, target.environment);
-  return isSliced(outcome) ? whole(outcome) : outcome;
-};
+  return isSliced(outcome) ? yield* outcome : outcome;
+}
 
 /** Lua cannot be suspended. So a script may take a whole turn, and begins only in one that is not spent. */
 export function* inOneSlice<T>(engine: ScriptEngine | undefined, work: () => T): Slices<T> {
@@ -82,22 +89,50 @@ export function* inOneSlice<T>(engine: ScriptEngine | undefined, work: () => T):
 }
 
 /**
+ * A script whose commands take more steps on an old collection is taken back. It runs again once
+ * the collection has been loaded in slices (RULES L7).
+ */
+const UNLOADED_STEPS_MAX = knob('script.unloadedSteps', 5_000_000, [0, 300]);
+
+class NotLoaded extends Error {}
+
+/**
  * Its arguments are the source, and then ARGV. As in Redis, what a script wrote before an error
  * stays. One that is stopped at a limit has written nothing.
  */
-const evaluate: CommandSpec['run'] = (draft, args, environment) => {
+function* evaluate(draft: Draft, args: Args, environment: Environment): Slices<Result> {
   const { key, scripts } = environment;
   if (scripts === undefined) throw new CommandError(NO_ENGINE);
   const script = { source: args[0]!, keys: [bytesOfString(nameOfKey(key))], argv: args.slice(1) };
+  const cost = { steps: 0 };
+  let stepsMax = UNLOADED_STEPS_MAX.value;
+  const finished = (slices: Slices<Result>): Result => {
+    for (;;) {
+      const next = nextSlice(slices, cost);
+      if (cost.steps > stepsMax) {
+        stepsMax = Infinity;
+        if (isMostlyRuns(draft.before)) throw new NotLoaded();
+      }
+      if (next.done === true) return next.value;
+    }
+  };
   const call: Call = (words, caller) => {
-    const result = resultOf(() => called(words, caller, draft.nowMs, { draft, environment }));
+    const result = resultOf(() =>
+      finished(called(words, caller, draft.nowMs, { draft, environment })),
+    );
     caller.charge(draft.takeSteps());
     return result;
   };
-  return inOneSlice(scripts, () =>
-    draft.allOrNothing(() => bounded(draft, scripts.run(script, call))),
-  );
-};
+  const run = (): Result => draft.allOrNothing(() => bounded(draft, scripts.run(script, call)));
+  try {
+    return yield* inOneSlice(scripts, run);
+  } catch (error) {
+    if (!(error instanceof NotLoaded)) throw error;
+  }
+  draft.takeSteps();
+  yield* loadedCounters(draft.before);
+  return yield* inOneSlice(scripts, run);
+}
 
 /** An engine whose scripts cannot write, whatever their first line says. */
 export const readOnlyEngine = (engine: ScriptEngine): ScriptEngine => ({
@@ -122,6 +157,7 @@ export const evalWithoutKey = (
   argv: Args,
   nowMs: number,
 ): Slices<Result> => {
-  const call: Call = (words, caller) => resultOf(() => called(words, caller, nowMs, undefined));
+  const call: Call = (words, caller) =>
+    resultOf(() => whole(called(words, caller, nowMs, undefined)));
   return inOneSlice(engine, () => resultOf(() => engine.run({ source, keys: [], argv }, call)));
 };

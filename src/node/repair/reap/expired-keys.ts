@@ -26,8 +26,11 @@ import type { ClusterMap } from '../../cluster/membership/cluster-map.ts';
 import type { PeerClocks } from '../../cluster/peers/peer-clocks.ts';
 import { nodesIn } from '../../runtime/ring/rings.ts';
 import type { SiteRing } from '../../runtime/ring/rings.ts';
+import { loadAhead, needsLoadAhead } from '../../storage/collections/load-ahead.ts';
+import type { LoadAheadDependencies } from '../../storage/collections/load-ahead.ts';
 
 export type ExpiredKeysDependencies = DeskParts &
+  LoadAheadDependencies &
   Pick<NodeBasics, 'random' | 'trace' | 'send' | 'state'> & {
     readonly map: ClusterMap;
     readonly clocks: PeerClocks;
@@ -58,6 +61,7 @@ export class ExpiredKeys {
   /** The number of the open question. */
   #question: number | undefined;
   #removed = 0;
+  #isLoading = false;
 
   constructor(dependencies: ExpiredKeysDependencies) {
     this.#dependencies = dependencies;
@@ -143,16 +147,36 @@ export class ExpiredKeys {
     this.#question = undefined;
     let bytes = 0;
     for (const candidate of [...this.#batch.values()].slice(0, KEYS_PER_STEP.value)) {
-      const { key, partition, confirmedBy } = candidate;
-      this.#batch.delete(key);
-      if (this.#areEnough(key, partition, (node) => confirmedBy.has(node))) this.#remove(candidate);
+      if (this.#isLoading) return;
+      if (needsLoadAhead(candidate.segmentBytes)) this.#loadAndRemove(candidate);
+      else this.#remove(candidate);
       bytes += candidate.segmentBytes;
       if (bytes >= SEGMENT_BYTES_PER_STEP.value) return;
     }
   }
 
-  #remove({ key, header }: Candidate): void {
+  /** The key stays in the batch meanwhile, so that a late objection still counts. */
+  #loadAndRemove(candidate: Candidate): void {
+    const { replica, trace } = this.#dependencies;
+    const { key } = candidate;
+    const record = replica.read(key) ?? EMPTY_RECORD;
+    const isWanted = (): boolean => this.#batch.get(key) === candidate;
+    this.#isLoading = true;
+    loadAhead(this.#dependencies, { key, record, isWanted }, (release) => {
+      this.#isLoading = false;
+      try {
+        if (isWanted()) this.#remove(candidate);
+      } catch (error) {
+        trace.log('error', 'coordinator.crashed', { key, error: String(error) });
+      }
+      release();
+    });
+  }
+
+  #remove({ key, header, partition, confirmedBy }: Candidate): void {
     const { config, nursery, random, replica, router, stalls, state, trace } = this.#dependencies;
+    this.#batch.delete(key);
+    if (!this.#areEnough(key, partition, (node) => confirmedBy.has(node))) return;
     // Half of the coordinators are left to clients.
     if (state() !== 'serving' || nursery.alive >= config.coordinatorsMax / 2) return;
     if (!sameRecord(replica.read(key) ?? EMPTY_RECORD, decodeRecord(header))) return;

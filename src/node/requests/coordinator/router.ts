@@ -25,6 +25,7 @@ import { startRead } from '../../../core/quorum/read-tally.ts';
 import type { Degradable } from '../../../core/quorum/read-tally.ts';
 import { EMPTY_RECORD } from '../../../core/record/record.ts';
 import type { RecordOfKey } from '../../../core/record/record.ts';
+import { segmentBytesIn } from '../../../core/record/segment-list.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Trace } from '../../../ports/trace.ts';
 import type {
@@ -35,9 +36,12 @@ import type {
   Round,
 } from '../../../wire/peer-messages.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
+import type { NodeBasics } from '../../runtime/capability/capability.ts';
 import type { Config } from '../../runtime/config/config.ts';
 import type { Phases } from '../../runtime/ring/phases.ts';
 import type { RingView } from '../../runtime/ring/ring-view.ts';
+import { loadAhead, needsLoadAhead } from '../../storage/collections/load-ahead.ts';
+import type { LoadAheadDependencies } from '../../storage/collections/load-ahead.ts';
 import type { RecordStore } from '../../storage/store/record-store.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -63,11 +67,13 @@ import type {
   WriteTerms,
 } from './prefix-defaults.ts';
 import {
+  TOO_LATE,
   expiryRefusal,
   failed,
   overloaded,
   quorumRefusal,
   reachRefusal,
+  stateRefusal,
   valueRefusal,
 } from './refusals.ts';
 import { Throttle } from './throttle.ts';
@@ -82,7 +88,8 @@ export type OtherSites = {
   afterGet(get: GetCommand, deadline: Deadline, reply: HearGet): HearGet;
 };
 
-export type RouterParts = {
+export type RouterParts = LoadAheadDependencies & {
+  readonly state: NodeBasics['state'];
   readonly self: NodeId;
   readonly clock: Clock;
   readonly trace: Trace;
@@ -306,8 +313,42 @@ export class Router {
     });
   }
 
-  /** Coordinates a put here, after a read if it depends on the present value. */
+  /** Coordinates a put here. The delete of a very large collection loads it first. */
   #begin(put: ResolvedPut, reply: HearPut): void {
+    const { nursery, state } = this.#parts;
+    const { key, value, deadline } = put;
+    const record = value === 'tombstone' ? this.#recordToLoad(key) : undefined;
+    if (record === undefined) return this.#beginLoaded(put, reply);
+    // A node that stops or leaves waits only for requests that have a coordinator.
+    const refusalNow = (): FailedReply | undefined =>
+      deadline.mayBegin ? stateRefusal(state()) : TOO_LATE;
+    loadAhead(
+      this.#parts,
+      { key, record, isWanted: () => refusalNow() === undefined },
+      (release) => {
+        const hear: HearPut = (answer) => {
+          release();
+          reply(answer);
+        };
+        const refusal = nursery.isFull ? overloaded(nursery.alive) : refusalNow();
+        if (refusal !== undefined) this.#refuse('put', key, refusal, hear);
+        else this.#beginLoaded(put, hear);
+      },
+    );
+  }
+
+  #recordToLoad(key: Key): RecordOfKey | undefined {
+    try {
+      const record = this.#parts.replica.read(key) ?? EMPTY_RECORD;
+      return needsLoadAhead(segmentBytesIn(record)) ? record : undefined;
+    } catch {
+      // The coordinator reads the row too, and answers if the disk fails.
+      return undefined;
+    }
+  }
+
+  /** A put that depends on the present value reads it first. */
+  #beginLoaded(put: ResolvedPut, reply: HearPut): void {
     const { nursery } = this.#parts;
     if (mayShare(put) && this.#isHot(put.key)) {
       return this.#batches.put(put, this.#countedInBatch('write', put.key, reply));

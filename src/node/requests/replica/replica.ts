@@ -293,7 +293,13 @@ export class Replica {
     const mint = { actor, putId, value, writtenAt, expiresAt, nowMs, mode, latestMs, isRetry };
     const source = hasTyped(record) ? store.segments.sourceOf(put.key) : undefined;
     const minting = source && { nowMs: clocks.nowMs(), next, last: this.#ownMe(me) };
-    const typed = minting && orMissing(() => putOverTyped(record, context, mint, minting, source));
+    const typed =
+      minting &&
+      orMissing(() =>
+        putOverTyped(record, context, mint, minting, source, () =>
+          store.segments.stateOf(put.key, record, minting.nowMs),
+        ),
+      );
     if (typed instanceof MissingSegment) return { type: 'refused', error: typed };
     if (typed?.type === 'wrong type') return typeRefusal(put.key, typed.found);
     const result = write(record, typed?.context ?? context, typed?.mint ?? mint, limits.record);

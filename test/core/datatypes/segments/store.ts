@@ -11,7 +11,7 @@ import { plain } from '../commands/one-key.ts';
 const idOf = (number) => number.toString(16).padStart(16, '0');
 
 /** Its scripts run one command, list the key, and are then stopped, which takes the change back. */
-const scripts = {
+const STOPPING = {
   run: ({ keys, argv: [name, ...args] }, call) => {
     const caller = { isReadOnly: false, charge: () => undefined };
     call([name, ...keys, ...args], caller);
@@ -21,7 +21,7 @@ const scripts = {
 };
 
 /** Applies writes, and passes each state through its binary form. Infinity makes no segments. */
-export const storeOf = (inlineBytesMax, replyBytesMax = Infinity) => {
+export const storeOf = (inlineBytesMax, replyBytesMax = Infinity, scripts = STOPPING) => {
   const random = randomStream(1, 'picks');
   const stored = new Map();
   const counts = { writes: 0, loads: 0, bytes: 0 };

@@ -72,7 +72,7 @@ routers('nor is it handed on again, though this node is no owner either', () => 
     ...{
       prefixDefaults: [],
       sites: ONE_SITE,
-      replica: { contexts: { fastestIn: () => undefined } },
+      replica: { read: () => undefined, contexts: { fastestIn: () => undefined } },
     },
     nursery: {
       ...{ isFull: false, alive: 0, upcoming: 1 },
@@ -164,7 +164,7 @@ routers('a coordinator that crashes may have written a put, but never a get', ()
         prefixDefaults: [],
         sites: ONE_SITE,
         store: { refusalOf: () => undefined },
-        replica: { contexts: { fastestIn: () => undefined } },
+        replica: { read: () => undefined, contexts: { fastestIn: () => undefined } },
       },
       nursery: {
         ...{ isFull: false, alive: 0, upcoming: 1 },
