@@ -2,11 +2,13 @@
  * A transport without a socket: requests go straight to a handler in this process. Bytes are copied
  * both ways, so that neither side sees the other change them later.
  */
+import { CoterieError } from '../core/base/errors.ts';
 import { isBytes } from '../core/base/realms.ts';
 import { Listing } from '../core/datatypes/listing.ts';
 import type {
   ClientHandler,
   FinalReply,
+  HandledReply,
   HandledRequest,
   OpenWatch,
 } from '../wire/client-messages.ts';
@@ -23,6 +25,8 @@ export const clientOver = (
 ): Client =>
   new Client(directTransport(handler), { heed: nodeHeed, warn: nodeWarn, ...parts }, options);
 
+const CANCELLED = new CoterieError('CANCELLED', 'cancelled by its client');
+
 const directTransport = (handler: ClientHandler): Transport => {
   const underWay = new Set<(ending: Ending) => void>();
   let state: 'open' | 'closed' = 'open';
@@ -33,13 +37,18 @@ const directTransport = (handler: ClientHandler): Transport => {
         return { cancel: () => undefined };
       }
       underWay.add(ended);
-      handler.handle(withOwnBytes(build()), (reply) => {
+      const request = withOwnBytes(build());
+      const deadline = handler.deadlineOf?.(request);
+      const refusal = (): CoterieError | undefined => (underWay.has(ended) ? undefined : CANCELLED);
+      if (deadline) deadline.caller = { connection: underWay, refusal };
+      const hear = (reply: HandledReply): void => {
         if (reply.type === 'part') {
           const answer = withOwnBytesOf(reply.answer);
           if (underWay.has(ended)) part?.({ ...reply, answer });
         } else if (underWay.delete(ended)) ended({ type: 'replied', reply: withOwnBytesOf(reply) });
         else if (reply.type === 'changes') reply.watch?.cancel();
-      });
+      };
+      handler.handle(request, hear, deadline);
       return { cancel: () => void underWay.delete(ended) };
     },
     problem: () => undefined,

@@ -87,7 +87,7 @@ export class RedisPort {
     this.stop = new PortStop(parts, this.#unfinished);
     this.#host = {
       ...parts,
-      requests: new NodeRequests({ ...parts, handler, stages, stalls }),
+      requests: new NodeRequests({ ...parts, handler, stalls }),
       scripts: new ScriptCache(parts.sha1),
       commands: PORT_COMMANDS,
       budget,

@@ -8,6 +8,7 @@ import { Listing } from '../../src/core/datatypes/listing.ts';
 import { accessBy } from '../../src/node/clients/client-api/client-access.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { MemoryBudget } from '../../src/node/requests/memory/memory-budget.ts';
+import { WaitingLine } from '../../src/node/requests/coordinator/waiting-line.ts';
 import { Stages } from '../../src/node/runtime/turns/stages.ts';
 import { Turns } from '../../src/node/runtime/turns/turns.ts';
 import { RedisPort } from '../../src/redis/redis-port.ts';
@@ -16,7 +17,15 @@ import { activityOn } from '../client-activity.ts';
 import { encoded, replyParser } from './resp-client.ts';
 
 /** `asked` lists the requests that reached the node, each with ways to answer it. */
-export const portWith = ({ tokens, links, intercept, logged, partitions = 0, ...config } = {}) => {
+export const portWith = ({
+  tokens,
+  links,
+  intercept,
+  logged,
+  partitions = 0,
+  capacity = Infinity,
+  ...config
+} = {}) => {
   const time = new WorldClock();
   const clock = new LifeClock(time);
   const asked = [];
@@ -46,14 +55,22 @@ export const portWith = ({ tokens, links, intercept, logged, partitions = 0, ...
     stalls: () => stalledAt.length,
     isCatchingUp: () => time.nowMs < stalledAt.at(-1) + 100,
   };
+  const stages = new Stages(clock, { log: assert.fail });
+  const router = { isFull: () => asked.length >= capacity };
+  const line = new WaitingLine({ clock, stages, turns, router, nursery: { refused() {} } });
+  const throttled = (request, reply, deadline) => {
+    if (line.takes(request, reply, deadline, throttled)) return;
+    if (router.isFull()) reply({ type: 'failed', code: 'OVERLOADED', details: {} });
+    else handle(request, reply, deadline);
+  };
   const activity = activityOn(clock, { config: whole });
   const port = new RedisPort({
-    handler: { handle: activity.timer.around(intercept?.(handle) ?? handle) },
+    handler: { handle: activity.timer.around(intercept?.(handle) ?? throttled) },
     node: {
       activity,
       budget,
       turns,
-      stages: new Stages(clock, { log: assert.fail }),
+      stages,
       stalls,
       hasFeature: () => true,
       isStrong: (key) => key.startsWith('strong'),

@@ -21,10 +21,7 @@ const holdReplies = ({ budget }, mib) =>
 
 /** A port whose node takes `capacity` requests at once. `serve` answers so many each 100 ms. */
 const busyPort = (capacity, config) => {
-  const refusal = { type: 'failed', code: 'OVERLOADED', message: 'full', details: {} };
-  const intercept = (handle) => (request, reply, deadline) =>
-    world.asked.length < capacity ? handle(request, reply, deadline) : reply(refusal);
-  const world = portWith({ intercept, ...config });
+  const world = portWith({ capacity, ...config });
   const serve = (seconds, count = capacity) => {
     for (let tick = 0; tick < 10 * seconds; tick++) {
       for (const { reply } of world.asked.splice(0, count))

@@ -2,6 +2,7 @@
  * The deadline of a request (RULES A17). It is made once and travels with the request. Every place
  * in which the request waits asks it how much time is left, and whether the node has stood still.
  */
+import type { CoterieError } from './errors.ts';
 
 export type DeadlineClock = {
   /** Unlike monotonic time, this time goes on while the machine sleeps. */
@@ -18,6 +19,16 @@ export type Budget = 'requests' | 'pushes';
 /** Charges a client for steps of work, by default to its requests (RULES A23). */
 export type Charge = (steps: number, budget?: Budget) => void;
 
+/** The client of a request, as the waiting line needs to know it (RULES A27). */
+export type Caller = {
+  /** Requests with the same value here keep their order, and share one turn. */
+  readonly connection: unknown;
+  /** The Redis port orders the commands of a key itself, and its clients do not try again. */
+  readonly isRedis?: boolean;
+  /** Returns why the request must not begin any more, such as that it was cancelled. */
+  readonly refusal?: () => CoterieError | undefined;
+};
+
 /** A write begins only with this share of its timeout left, or this many ms if that is less. */
 const [RESERVE_SHARE, RESERVE_MS_MAX] = [1 / 10, 250];
 
@@ -28,6 +39,8 @@ export class Deadline {
   readonly atMs: number;
   /** Only a request with a signed token has this function, which charges its subject for work. */
   charge: Charge | undefined;
+  /** A request without a caller, such as a peer's, never waits in the line. */
+  caller: Caller | undefined;
   readonly #clock: DeadlineClock;
   readonly #stalls: number;
   #beginByMs: number;

@@ -65,6 +65,7 @@ export const composeClients = (
       handle(request, reply, deadline),
     ),
     isStrong,
+    deadlineOf,
   };
   const turnedAway = meters.turnedAway.bind(meters);
   const signed = new SignedClients({

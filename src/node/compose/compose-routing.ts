@@ -4,6 +4,7 @@ import { ForwardedRequests } from '../requests/coordinator/forwarded-requests.ts
 import { Ranges } from '../requests/coordinator/ranges.ts';
 import { ReadRepairs } from '../requests/coordinator/read-repairs.ts';
 import { Router } from '../requests/coordinator/router.ts';
+import { WaitingLine } from '../requests/coordinator/waiting-line.ts';
 import type { ClusterComponents } from './compose-cluster.ts';
 import type { FeatureComponents } from './compose-features.ts';
 import type { RequestComponents } from './compose-requests.ts';
@@ -16,6 +17,7 @@ export type RoutingComponents = {
   readonly forwarded: ForwardedRequests;
   readonly coordinators: CoordinatorPorts;
   readonly router: Router;
+  readonly line: WaitingLine;
   readonly ranges: Ranges;
 };
 
@@ -56,31 +58,35 @@ export const composeRouting = (
       }
     },
   });
+  const router = new Router({
+    self,
+    clock,
+    trace,
+    config,
+    ring,
+    phases: dependencies.phases,
+    clocks: dependencies.clocks,
+    turns: dependencies.turns,
+    state: dependencies.state,
+    replica,
+    store,
+    rounds,
+    sites,
+    nursery,
+    stages,
+    admission,
+    prefixDefaults,
+    busyMs,
+    ports: coordinators,
+  });
+  const line = new WaitingLine({ ...dependencies, router });
+  nursery.onRoom = line.advanceSoon;
   return {
     readRepairs,
     forwarded: new ForwardedRequests(deadlines),
     coordinators,
-    router: new Router({
-      self,
-      clock,
-      trace,
-      config,
-      ring,
-      phases: dependencies.phases,
-      clocks: dependencies.clocks,
-      turns: dependencies.turns,
-      state: dependencies.state,
-      replica,
-      store,
-      rounds,
-      sites,
-      nursery,
-      stages,
-      admission,
-      prefixDefaults,
-      busyMs,
-      ports: coordinators,
-    }),
+    router,
+    line,
     ranges: new Ranges({ ...dependencies, coordinators }),
   };
 };

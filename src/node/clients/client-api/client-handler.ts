@@ -14,6 +14,7 @@ import {
   siteRefusal,
   stateRefusal,
 } from '../../requests/coordinator/refusals.ts';
+import type { WaitingLine } from '../../requests/coordinator/waiting-line.ts';
 import type { ClusterFeatures } from '../../cluster/membership/cluster-features.ts';
 import { featureAwaitedByKeys } from '../../cluster/membership/message-features.ts';
 import type { RingView } from '../../runtime/ring/ring-view.ts';
@@ -21,6 +22,7 @@ import type { PrefetchGate } from '../../storage/store/prefetch-gate.ts';
 
 type Dependencies = Pick<NodeBasics, 'state' | 'stages'> & {
   readonly gate: Pick<PrefetchGate, 'holds' | 'hold'>;
+  readonly line: Pick<WaitingLine, 'takes'>;
   readonly ring: RingView;
   readonly features: Pick<ClusterFeatures, 'enabled' | 'areAllEnabled' | 'whenEnabled'>;
   readonly watch?: Pick<Watch, 'traced'> | undefined;
@@ -36,7 +38,7 @@ export const timeoutMsOf = (request: HandledRequest, otherwiseMs: number): numbe
 
 /** The needs and the handler of any request. */
 export const anyRequest = (
-  { state, stages, gate, ring, features, watch }: Dependencies,
+  { state, stages, gate, line, ring, features, watch }: Dependencies,
   capabilities: Pick<CapabilitySet, 'served' | 'intercept'>,
 ): ServedRequest => {
   /** A request that has waited starts over, unless it is too late for that (RULES A17). */
@@ -56,12 +58,14 @@ export const anyRequest = (
     const served = capabilities.served(request.type);
     const feature = features.areAllEnabled ? undefined : served.feature?.(request);
     if (lacks(feature)) return waitFor(feature, request, answer, deadline);
-    if (!capabilities.intercept(request, answer, deadline))
-      served.handle(request, answer, deadline);
+    if (capabilities.intercept(request, answer, deadline)) return;
+    if (!line.takes(request, answer, deadline, resume)) served.handle(request, answer, deadline);
   };
   const handle: Handle = (request, answer, deadline) => {
     // Operations that write keep their order among themselves, in the queue of their key (A24).
-    if (request.type !== 'operate' || isReadOnly(request)) stages.flushOperations();
+    const isOrdered =
+      deadline.caller?.isRedis || (request.type === 'operate' && !isReadOnly(request));
+    if (!isOrdered) stages.flushOperations();
     // Not by a stopped node: a program that follows its status would never end.
     const isAlways = state() !== 'stopped' && ALWAYS_ANSWERED.has(request.type);
     const refusal = isAlways ? undefined : (stateRefusal(state()) ?? siteRefusal(ring));

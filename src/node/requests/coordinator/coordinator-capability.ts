@@ -12,6 +12,7 @@ import type { RecordRequestsDependencies } from './record-requests.ts';
 import { siteRefusal, stateRefusal } from './refusals.ts';
 import { Scans, featureOfScan } from './scans.ts';
 import type { ScansParts } from './scans.ts';
+import type { WaitingLine } from './waiting-line.ts';
 
 type Dependencies = Pick<NodeBasics, 'state' | 'takesPart'> &
   RecordRequestsDependencies &
@@ -19,6 +20,7 @@ type Dependencies = Pick<NodeBasics, 'state' | 'takesPart'> &
     readonly coordinators: CoordinatorPorts;
     readonly readRepairs: ReadRepairs;
     readonly stalls: DeadlineClock;
+    readonly line: WaitingLine;
   };
 
 export const coordinator = (dependencies: Dependencies): Capability => {
@@ -53,7 +55,10 @@ export const coordinator = (dependencies: Dependencies): Capability => {
       },
       rows: (from, answer) => ranges.answered(from, answer),
     },
-    on: { peerLost: (node) => nursery.deliverToAll({ type: 'replica.lost', node }) },
+    on: {
+      peerLost: (node) => nursery.deliverToAll({ type: 'replica.lost', node }),
+      stopping: () => dependencies.line.releaseAll(),
+    },
     status: () => ({ coordinators: nursery.alive, readRepairs: readRepairs.report() }),
     metrics: () => {
       const { sent, skipped } = readRepairs.report();
@@ -66,8 +71,13 @@ export const coordinator = (dependencies: Dependencies): Capability => {
         one('coterie_requests_waiting', 'Requests that are not answered yet.', router.waiting),
         one(
           'coterie_requests_waiting_limit',
-          'How many requests may wait before more are refused as OVERLOADED; it falls while the event loop is late.',
+          'How many requests may wait before more are queued or refused as OVERLOADED; it falls while the event loop is late.',
           router.room,
+        ),
+        one(
+          'coterie_requests_queued',
+          'Requests that have not begun, since that limit is reached.',
+          dependencies.line.size,
         ),
         total(
           'coterie_batches_total',

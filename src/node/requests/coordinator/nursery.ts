@@ -80,6 +80,8 @@ type Living = {
 };
 
 export class Nursery {
+  /** Called when a request is answered or a coordinator ends, which may make room for another. */
+  onRoom: (() => void) | undefined;
   readonly #alive = new NumberMap<Living>();
   readonly #self: NodeId;
   readonly #watch: Watch | undefined;
@@ -222,6 +224,7 @@ export class Nursery {
         this.#crash(request, living!.birth, error);
       } finally {
         this.#answering = outer;
+        this.onRoom?.();
       }
     });
   }
@@ -254,6 +257,7 @@ export class Nursery {
   #bury(request: RequestId, how: 'done' | 'crashed'): void {
     this.#alive.get(request)?.watch?.ended(how);
     this.#alive.delete(request);
+    this.onRoom?.();
     if (this.#alive.size > 0) return;
     for (const task of this.#onEmpty.splice(0)) task();
   }

@@ -215,6 +215,11 @@ export class Router {
     return this.#throttle.room;
   }
 
+  /** Whether a request would be refused now, whatever its key. */
+  isFull(headroom = 0): boolean {
+    return this.#parts.nursery.isFull || this.#throttle.isFull(headroom);
+  }
+
   /** Why a request for `key` cannot be taken now, if so. */
   overload(key: Key, headroom = 0): FailedReply | undefined {
     const { nursery } = this.#parts;

@@ -1,4 +1,6 @@
 /** Admits as many requests as this process can keep up with (core/throttle.ts). */
+import type { Deadline } from '../../../core/base/deadline.ts';
+import { knob } from '../../../core/base/knobs.ts';
 import { Pace, nextRoom } from '../../../core/load/throttle.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { FailedReply } from '../../../wire/peer-messages.ts';
@@ -13,6 +15,16 @@ const ROOM_AT_START = 256;
 const CALM_MS = 1000;
 const RETRY_MS_MIN = 100;
 const RETRY_MS_MAX = 1000;
+
+/**
+ * An operation with less than this share of its timeout left has mostly been refused before,
+ * and may exceed the throttle. Otherwise an owner's own clients would take each place that comes free.
+ */
+const URGENT_SHARE = 0.75;
+const URGENT_HEADROOM = knob('operation.urgentHeadroom', 128, [0, 1]);
+
+export const urgentHeadroom = (deadline: Deadline, timeoutMs: number): number =>
+  deadline.leftMs < URGENT_SHARE * timeoutMs ? URGENT_HEADROOM.value : 0;
 
 export type ThrottleParts = {
   readonly clock: Clock;
@@ -70,15 +82,13 @@ export class Throttle {
    * exceed the room by `headroom`.
    */
   refusal(alike: number, batched = 0, headroom = 0): FailedReply | undefined {
-    const waiting = this.#parts.waiting();
-    if (waiting >= this.#peak) this.#peak = waiting + 1;
-    if (!this.#isLooking) this.#wake();
-    const isFull = waiting >= this.#room + headroom;
+    const isFull = this.isFull(headroom);
     const most = this.#roomForOneKey;
     const isCrowded = alike - batched >= most || alike >= Math.max(most, this.#room / 2);
     if (isCrowded) this.#crowdedAtMs = this.#lookedMs;
     if (!isFull && !isCrowded) return undefined;
     const retryAfterMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, 4 * this.#lateMs));
+    const waiting = this.#parts.waiting();
     const who = isFull ? `${waiting} requests wait` : `${alike} requests for this key wait`;
     const message = `${who} at this node, and its event loop is ${this.#lateMs} ms late`;
     // With `sameKey` a client knows that other keys are as welcome as before.
@@ -87,6 +97,14 @@ export class Throttle {
       message,
       isFull ? { retryAfterMs } : { retryAfterMs, sameKey: alike },
     );
+  }
+
+  /** Whether one more request would be too many. Asking counts as demand for room. */
+  isFull(headroom: number): boolean {
+    const waiting = this.#parts.waiting();
+    if (waiting >= this.#peak) this.#peak = waiting + 1;
+    if (!this.#isLooking) this.#wake();
+    return waiting >= this.#room + headroom;
   }
 
   #wake(): void {

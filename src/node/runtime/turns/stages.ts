@@ -15,7 +15,7 @@ export class Stages {
   readonly #queues = new Map<Stage, (() => void)[]>(STAGES.map((stage) => [stage, []]));
   #size = 0;
   #isDue = false;
-  #isRouting = false;
+  #isFlushing = false;
 
   constructor(clock: Pick<Clock, 'endOfTurn'>, trace: Trace) {
     this.#clock = clock;
@@ -35,22 +35,20 @@ export class Stages {
 
   /**
    * Takes the admitted operations through `read`, `apply` and `replicate` now, so that the next
-   * request cannot overtake them. It does nothing in `route`, whose commands `KeyQueues` has ordered.
+   * request cannot overtake them.
    */
   flushOperations(): void {
-    if (this.#isRouting) return;
-    this.#isRouting = true;
+    if (this.#isFlushing) return;
+    this.#isFlushing = true;
     // A key's next round reads only after the write of its last one has been sent.
     do this.#run('replicate');
     while (this.#run('read') + this.#run('apply') > 0);
-    this.#isRouting = false;
+    this.#isFlushing = false;
   }
 
   readonly #runAll = (): void => {
     this.#run('decode');
-    this.#isRouting = true;
     this.#run('route');
-    this.#isRouting = false;
     this.flushOperations();
     this.#run('answer');
     this.#run('write');

@@ -1,0 +1,239 @@
+/**
+ * Holds the requests of this node's clients while the throttle is full, so that a short burst waits
+ * and is not refused (RULES A27). Connections take turns, each in its order of arrival.
+ */
+import type { Caller, Deadline } from '../../../core/base/deadline.ts';
+import { knob } from '../../../core/base/knobs.ts';
+import { Line } from '../../../core/collections/line.ts';
+import { isReadOnly } from '../../../core/datatypes/operation.ts';
+import { Shedding } from '../../../core/load/shedding.ts';
+import type { Clock, Timer } from '../../../ports/clock.ts';
+import type { HandledRequest } from '../../../wire/client-messages.ts';
+import { payloadBytesOf } from '../../../wire/message-records.ts';
+import type { FailedReply } from '../../../wire/peer-messages.ts';
+import { failedReply } from '../../../wire/reply-codec.ts';
+import type { Answer, ServedRequest } from '../../runtime/capability/client-requests.ts';
+import type { Stages } from '../../runtime/turns/stages.ts';
+import type { Turns } from '../../runtime/turns/turns.ts';
+import type { Nursery } from './nursery.ts';
+import { crashed, failed } from './refusals.ts';
+import type { Router } from './router.ts';
+import { urgentHeadroom } from './throttle.ts';
+
+type Dependencies = {
+  readonly clock: Clock;
+  readonly stages: Stages;
+  readonly turns: Turns;
+  readonly router: Pick<Router, 'isFull'>;
+  readonly nursery: Pick<Nursery, 'refused'>;
+};
+
+type Handle = ServedRequest['handle'];
+type Throttled = Extract<HandledRequest, { readonly type: 'get' | 'put' | 'operate' }>;
+
+type Waiter = {
+  readonly request: Throttled;
+  readonly answer: Answer;
+  readonly deadline: Deadline;
+  readonly caller: Caller;
+  readonly resume: Handle;
+  readonly bytes: number;
+  readonly untilMs: number;
+  before: Waiter | undefined;
+  after: Waiter | undefined;
+};
+
+/** The waiters of one connection. A queue exists only while it has some. */
+type Queue = {
+  readonly waiters: Line<Waiter>;
+  bytes: number;
+  before: Queue | undefined;
+  after: Queue | undefined;
+};
+
+/** A connection may hold as many bytes as it leaves free, so one alone gets half of these. */
+const BYTES_MAX = knob('line.bytesMax', 32 * 1024 * 1024, [5000, 20_000]);
+/** Each request counts for this much besides its payload, which also bounds their number. */
+const ENTRY_BYTES = 2048;
+/** Our client asks a second node after a quarter of its timeout, so it must be answered before. */
+const WAIT_SHARE = 1 / 8;
+const WAIT_MS_MAX = knob('line.waitMs', 500, [15, 60]);
+/** So often all waiters are checked for their time and their client. */
+const CHECK_MS = 10;
+
+const FULL = failed('OVERLOADED', 'too many requests wait at this node', { retryAfterMs: 100 });
+
+const isThrottled = (request: HandledRequest): request is Throttled =>
+  request.type === 'get' || request.type === 'put' || request.type === 'operate';
+
+const headroomOf = (request: Throttled, deadline: Deadline): number =>
+  request.type === 'operate' && !isReadOnly(request)
+    ? urgentHeadroom(deadline, request.timeoutMs)
+    : 0;
+
+export class WaitingLine {
+  size = 0;
+  readonly #dependencies: Dependencies;
+  readonly #queues = new Map<Caller['connection'], Queue>();
+  /** The same queues. The first has the next turn. */
+  readonly #rotation = new Line<Queue>();
+  readonly #shedding = new Shedding();
+  readonly #meter: (steps: number) => boolean;
+  #bytes = 0;
+  /** The line has not been empty since this time. */
+  #sinceMs = 0;
+  #resumed: HandledRequest | undefined;
+  #timer: Timer | undefined;
+  #isDue = false;
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+    this.#meter = dependencies.turns.meter();
+  }
+
+  /**
+   * Returns false if the request is to meet the throttle now. Otherwise it is either answered, or
+   * given to `resume` later, which may call this again.
+   */
+  takes(request: HandledRequest, answer: Answer, deadline: Deadline, resume: Handle): boolean {
+    const { clock, router } = this.#dependencies;
+    const { caller } = deadline;
+    if (caller === undefined || request === this.#resumed || !isThrottled(request)) return false;
+    if (this.size === 0 && !router.isFull()) return false;
+    const queue = this.#queues.get(caller.connection);
+    if (queue === undefined && this.#hasHeadroom(request, deadline)) return false;
+    const nowMs = clock.monotonicMs();
+    const waitMs = this.#waitMsOf(caller, deadline, nowMs);
+    const bytes = waitMs > 0 ? ENTRY_BYTES + payloadBytesOf(request) : Infinity;
+    if ((queue?.bytes ?? 0) + this.#bytes + bytes > BYTES_MAX.value) {
+      if (queue !== undefined) this.#refuse(request, answer, FULL);
+      return queue !== undefined;
+    }
+    if (this.size === 0) this.#sinceMs = nowMs;
+    this.#add(queue ?? this.#newQueue(caller), {
+      request,
+      answer,
+      deadline,
+      caller,
+      resume,
+      bytes,
+      untilMs: nowMs + waitMs,
+      before: undefined,
+      after: undefined,
+    });
+    return true;
+  }
+
+  /** Call it when the throttle may have room again. */
+  readonly advanceSoon = (): void => {
+    if (this.size === 0 || this.#isDue) return;
+    this.#isDue = true;
+    this.#dependencies.stages.add('route', this.#advance);
+  };
+
+  /** Resumes all waiters at once, for a node that stops and so refuses them. */
+  releaseAll(): void {
+    for (let queue = this.#rotation.first; queue !== undefined; queue = this.#rotation.first)
+      this.#release(queue, queue.waiters.first!);
+  }
+
+  #waitMsOf({ isRedis }: Caller, deadline: Deadline, nowMs: number): number {
+    if (isRedis) return deadline.beginWithinMs;
+    if (this.#shedding.refuses(nowMs)) return 0;
+    return Math.min(WAIT_SHARE * deadline.leftMs, WAIT_MS_MAX.value) - CHECK_MS;
+  }
+
+  #hasHeadroom(request: Throttled, deadline: Deadline): boolean {
+    const headroom = headroomOf(request, deadline);
+    return headroom > 0 && !this.#dependencies.router.isFull(headroom);
+  }
+
+  #newQueue({ connection }: Caller): Queue {
+    const queue = { waiters: new Line<Waiter>(), bytes: 0, before: undefined, after: undefined };
+    this.#queues.set(connection, queue);
+    this.#rotation.add(queue);
+    return queue;
+  }
+
+  #add(queue: Queue, waiter: Waiter): void {
+    queue.waiters.add(waiter);
+    queue.bytes += waiter.bytes;
+    this.#bytes += waiter.bytes;
+    this.size += 1;
+    this.#timer ??= this.#dependencies.clock.setTimeout(this.#check, CHECK_MS);
+  }
+
+  #remove(queue: Queue, waiter: Waiter): void {
+    queue.waiters.delete(waiter);
+    queue.bytes -= waiter.bytes;
+    this.#bytes -= waiter.bytes;
+    this.size -= 1;
+    if (queue.waiters.size > 0) return;
+    this.#queues.delete(waiter.caller.connection);
+    this.#rotation.delete(queue);
+    if (this.size > 0) return;
+    this.#dependencies.clock.clearTimeout(this.#timer!);
+    this.#timer = undefined;
+  }
+
+  readonly #advance = (): void => {
+    const { router, turns } = this.#dependencies;
+    const rotation = this.#rotation;
+    this.#isDue = false;
+    for (let queue = rotation.first; queue !== undefined; queue = rotation.first) {
+      const waiter = queue.waiters.first!;
+      if (router.isFull() && !this.#hasHeadroom(waiter.request, waiter.deadline)) return;
+      rotation.delete(queue);
+      rotation.add(queue);
+      this.#release(queue, waiter);
+      if (!this.#meter(waiter.bytes - ENTRY_BYTES)) return turns.later(this.advanceSoon);
+    }
+  };
+
+  readonly #check = (): void => {
+    const { clock, stages } = this.#dependencies;
+    this.#timer = clock.setTimeout(this.#check, CHECK_MS);
+    this.advanceSoon();
+    stages.add('route', this.#sweep);
+  };
+
+  /** Ends the waits that are over, and lets urgent operations pass the other connections. */
+  readonly #sweep = (): void => {
+    const nowMs = this.#dependencies.clock.monotonicMs();
+    for (const queue of this.#queues.values()) {
+      for (let waiter = queue.waiters.first, next; waiter !== undefined; waiter = next) {
+        next = waiter.after;
+        const { request, deadline, caller, untilMs, before } = waiter;
+        const isOver = nowMs > untilMs || caller.refusal?.() !== undefined;
+        if (isOver || (before === undefined && this.#hasHeadroom(request, deadline)))
+          this.#release(queue, waiter);
+      }
+    }
+  };
+
+  #release(queue: Queue, waiter: Waiter): void {
+    const { request, answer, deadline, caller } = waiter;
+    const nowMs = this.#dependencies.clock.monotonicMs();
+    this.#remove(queue, waiter);
+    const error = caller.refusal?.();
+    if (error !== undefined) return this.#refuse(request, answer, failedReply(error));
+    if (nowMs > waiter.untilMs) {
+      if (!caller.isRedis) this.#shedding.timedOut(nowMs, nowMs - this.#sinceMs);
+      return this.#refuse(request, answer, FULL);
+    }
+    this.#resumed = request;
+    try {
+      waiter.resume(request, answer, deadline);
+    } catch (crash) {
+      answer(crashed('unknown'));
+      throw crash;
+    } finally {
+      this.#resumed = undefined;
+    }
+  }
+
+  #refuse({ type, key }: Throttled, answer: Answer, refusal: FailedReply): void {
+    this.#dependencies.nursery.refused(type === 'get' ? 'get' : 'put', key, refusal);
+    answer(refusal);
+  }
+}
