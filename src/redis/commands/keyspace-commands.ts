@@ -11,8 +11,10 @@ import { Listing, listingOfNames } from '../../core/datatypes/listing.ts';
 import { CommandError, OK, TOO_LARGE } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { SCAN_LIMIT_MAX } from '../../wire/client-messages.ts';
-import type { KeysReply, ScanRequest } from '../../wire/client-messages.ts';
 import { errorOf, failureOf, partlyApplied } from '../requests/failures.ts';
+import { PageReader } from '../requests/page-reader.ts';
+import type { Wanted } from '../requests/page-reader.ts';
+import { TaskPool } from '../requests/task-pool.ts';
 import { ADMIN, arrayOf } from './plan.ts';
 import type { PortCommand, PortCommands, RedisConnection, Running } from './plan.ts';
 import { CURSOR_END, cursorOf, placeOf, startOfPartition } from './scan-cursor.ts';
@@ -24,7 +26,8 @@ const SCAN_PAGES_MAX = 256;
 /** Rows in a page once SCAN has met rows that do not count, such as deleted keys. */
 const SPARSE_PAGE_ROWS = 128;
 const PARTITIONS_AT_ONCE = 4;
-const KEYS_AT_ONCE = 32;
+const TYPES_AT_ONCE = 32;
+const DELETES_AT_ONCE = 128;
 /** A listed key takes so much in a reply besides its bytes, and twice as much in memory. */
 const LISTED_KEY_BYTES = 16;
 
@@ -53,73 +56,63 @@ const cursorIn = (arg: Uint8Array): number => {
 const prefixOf = (pattern: string): Key | undefined =>
   /^[^*?[\\]+/.exec(pattern)?.[0] as Key | undefined;
 
-const pageOf = async (
-  connection: RedisConnection,
-  request: Omit<ScanRequest, 'type' | 'timeoutMs'>,
-): Promise<KeysReply> => {
-  const reply = await connection.server.requests.scan(request);
-  if (reply.type === 'failed') throw new CommandError(failureOf(reply, 'read').text);
-  return reply;
-};
-
 /** A command that only reads ends as soon as nobody waits for its reply. */
 const checkAwaited = ({ isLost }: RedisConnection): void => {
   if (isLost) throw new CommandError('ERR the connection is closed');
 };
 
-/** Does `task` for the numbers below `count`, some at once. It begins no more after one fails. */
-const inParallel = async (
-  count: number,
-  atOnce: number,
-  task: (index: number) => Promise<void>,
-): Promise<void> => {
-  let next = 0;
-  const errors: unknown[] = [];
-  const work = async (): Promise<void> => {
-    while (next < count && errors.length === 0) await task(next++).catch((e) => errors.push(e));
-  };
-  await Promise.all(Array.from({ length: atOnce }, work));
-  if (errors.length > 0) throw errors[0];
-};
-
-/** Runs the command `name`, without arguments, on each key. */
-const onEach = async (
+/** Runs the command `name`, without arguments. */
+const onKey = (
   { server }: RedisConnection,
-  keys: readonly Key[],
+  key: Key,
   name: 'type' | 'del',
   { arrival }: Running,
+): Promise<Result> =>
+  new Promise((resolve, reject) =>
+    server.requests.operate(
+      { key, commands: [{ name, args: [] }] },
+      arrival,
+      'pipelined',
+      (reply) => {
+        if (reply.type !== 'failed') resolve(reply.results[0]!);
+        else reject(new CommandError(failureOf(reply, name === 'del' ? 'write' : 'read').text));
+      },
+    ),
+  );
+
+const typesOf = async (
+  connection: RedisConnection,
+  keys: readonly Key[],
+  running: Running,
 ): Promise<Result[]> => {
-  const results = keys.map((): Result => null);
-  const commands = [{ name, args: [] }];
-  const run = (index: number): Promise<void> =>
-    new Promise((resolve, reject) =>
-      server.requests.operate({ key: keys[index]!, commands }, arrival, 'pipelined', (reply) => {
-        if (reply.type === 'failed') {
-          return reject(new CommandError(failureOf(reply, name === 'del' ? 'write' : 'read').text));
-        }
-        results[index] = reply.results[0]!;
-        resolve();
-      }),
-    );
-  await inParallel(keys.length, KEYS_AT_ONCE, run);
-  return results;
+  const types = keys.map((): Result => null);
+  await TaskPool.run(TYPES_AT_ONCE, (pool) =>
+    pool.start(
+      keys.length,
+      async (at) => (types[at] = await onKey(connection, keys[at]!, 'type', running)),
+    ),
+  );
+  return types;
 };
 
 /** Hands the keys of a database to `take`, page by page. */
 const walk = (
-  connection: RedisConnection,
-  { database, prefix }: Pick<ScanRequest, 'database' | 'prefix'>,
+  { server }: RedisConnection,
+  wanted: Wanted,
   take: (keys: readonly Key[]) => void | Promise<void>,
-): Promise<void> =>
-  inParallel(connection.server.node.partitions(), PARTITIONS_AT_ONCE, async (partition) => {
-    const request = { partition, database, prefix, limit: SCAN_LIMIT_MAX };
+): Promise<void> => {
+  const partitions = server.node.partitions();
+  const reader = new PageReader(server.requests, partitions, wanted);
+  const walkOne = async (partition: number): Promise<void> => {
     let after: Uint8Array | undefined;
     do {
-      const page = await pageOf(connection, { ...request, after });
+      const page = await reader.read({ partition, after, limit: SCAN_LIMIT_MAX });
       await take(page.keys);
       after = page.next;
     } while (after !== undefined);
-  });
+  };
+  return TaskPool.run(PARTITIONS_AT_ONCE, (pool) => pool.start(partitions, walkOne));
+};
 
 /** The names from the cursor `from` up to, but not including, the cursor `to`, which it chooses. */
 const namesFrom = async (
@@ -127,9 +120,10 @@ const namesFrom = async (
   from: number,
   { pattern, count }: ScanOptions,
 ): Promise<{ readonly names: readonly Key[]; readonly to: number }> => {
-  const { node } = connection.server;
+  const { node, requests } = connection.server;
   const wanted = { database: connection.database, prefix: prefixOf(pattern) };
   const partitions = node.partitions();
+  const reader = new PageReader(requests, partitions, wanted);
   const keys: Key[] = [];
   let { partition, after } = placeOf(from, partitions);
   let [to, rowsMin] = [from, 2];
@@ -138,7 +132,7 @@ const namesFrom = async (
     if (to > from && (keys.length >= count || pages >= SCAN_PAGES_MAX)) break;
     // The last key of a page is left to the next call.
     const limit = Math.min(SCAN_LIMIT_MAX, Math.max(rowsMin, count - keys.length + 1));
-    const page = await pageOf(connection, { ...wanted, partition, after, limit });
+    const page = await reader.read({ partition, after, limit }, count - keys.length);
     keys.push(...page.keys);
     after = page.next;
     if (after !== undefined && page.keys.length < limit) rowsMin = SPARSE_PAGE_ROWS;
@@ -159,8 +153,7 @@ const scan = async (
   const options = scanOptionsOf(args);
   const { names, to } = await namesFrom(connection, from, options);
   const keys = names.map((name) => databaseKey(connection.database, name));
-  const types =
-    options.type === undefined ? undefined : await onEach(connection, keys, 'type', running);
+  const types = options.type === undefined ? undefined : await typesOf(connection, keys, running);
   const isWanted = (index: number): boolean =>
     types === undefined || (types[index] as { readonly text: string }).text === options.type;
   const found = names.filter((_, index) => isWanted(index)).map(bytesOfKey);
@@ -221,11 +214,13 @@ const flush = async (
   checkFlushOptions(args);
   let hasBegun = false;
   try {
-    await walk(connection, { database }, async (all) => {
-      const keys = all.filter((key) => !connection.server.node.isStrong(key));
-      hasBegun ||= keys.length > 0;
-      await onEach(connection, keys, 'del', running);
-    });
+    await TaskPool.run(DELETES_AT_ONCE, (deletes) =>
+      walk(connection, { database }, (all) => {
+        const keys = all.filter((key) => !connection.server.node.isStrong(key));
+        hasBegun ||= keys.length > 0;
+        return deletes.start(keys.length, (at) => onKey(connection, keys[at]!, 'del', running));
+      }),
+    );
     return OK;
   } catch (error) {
     if (!hasBegun || !(error instanceof CommandError)) throw error;

@@ -45,6 +45,7 @@ type Done = (reply: HandledReply) => void;
 const RETRY_AFTER_MS = 100;
 
 export class NodeRequests {
+  openScans = 0;
   readonly window: RequestWindow;
   readonly #parts: NodeRequestsParts;
 
@@ -76,8 +77,12 @@ export class NodeRequests {
 
   scan(page: Omit<ScanRequest, 'type' | 'timeoutMs'>): Promise<KeysReply | FailedReply> {
     const timeoutMs = this.#parts.config.requestTimeoutMs;
+    this.openScans += 1;
     return new Promise((resolve) =>
-      this.#send({ type: 'scan', ...page, timeoutMs }, resolve as Done),
+      this.#send({ type: 'scan', ...page, timeoutMs }, (reply) => {
+        this.openScans -= 1;
+        resolve(reply as KeysReply | FailedReply);
+      }),
     );
   }
 
