@@ -15,6 +15,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     measures: 'coterie beside etcd, Kvrocks and Valkey',
     run: () => import('./peers/main.ts'),
   },
+  web: {
+    measures: "a web application's pages, by each way into coterie and beside Valkey",
+    run: () => import('./web/main.ts'),
+  },
   paper: {
     measures: 'the experiments of the Dynamo paper, beside its numbers',
     run: () => import('./paper/main.ts'),
