@@ -593,6 +593,18 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/clients/client-api/client-handler', 'stages.flushOperations();', ';']],
     story: ['test/sim/stage-stories', 'in the order in which they came'],
   },
+  // A cancelled write has an unknown outcome, so seeds allow it to happen.
+  {
+    name: 'a waiting write that runs after its client has gone (A27)',
+    changes: [
+      [
+        'src/node/requests/coordinator/waiting-line',
+        'const error = caller.refusal?.();',
+        'const error = undefined; if (caller.refusal?.()) return this.#dependencies.clock.setTimeout(() => waiter.resume(request, answer, deadline.step(3000)), 400);',
+      ],
+    ],
+    story: ['test/sim/line-stories', 'its connection closes'],
+  },
   // Seeds take a refusal, or a command without a reply, for a legal outcome.
   {
     name: 'a node that refuses before its Redis port has run what it took (D6)',

@@ -76,6 +76,7 @@ export const portWith = ({
       isStrong: (key) => key.startsWith('strong'),
       hasDefaultTtl: () => false,
       partitions: () => partitions,
+      positionOf: (key) => Uint8Array.of(Number.parseInt(key), 0, 0, 0, 0, 0),
       nowMs: () => clock.wallMs(),
     },
     config: whole,

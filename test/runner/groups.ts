@@ -111,6 +111,7 @@ const LONG: readonly string[] = [
   'sim/going-stories',
   'sim/gone-stories',
   'sim/group-stories',
+  'sim/line-stories',
   'sim/heavy-requests',
   'sim/late-write-stories',
   'sim/link-stories',

@@ -1,4 +1,4 @@
-/** An owner whose own clients fill its throttle still serves other nodes (RULES A20). */
+/** An owner whose own clients fill its throttle still serves other nodes (RULES A27). */
 import * as assert from 'node:assert/strict';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { suite } from '../suite.ts';

@@ -1,23 +1,35 @@
 /**
  * Decides when a node refuses surplus requests at once, instead of letting them wait (RULES A27).
- * Under lasting overload a queue would only add its length to each request. Refused clients come
- * back and keep the node full, so it has to try from time to time whether waiting helps again.
+ * A burst makes a queue that then shrinks, and clients that await their answers make one that stays
+ * level. Only overload makes it grow and grow, and then it just adds its length to each request.
+ *
+ * Refused clients come back and keep the node full, so shedding is for a period, after which the
+ * node tries whether waiting helps again.
  */
 import { knob } from '../base/knobs.ts';
 
-/** An overload lasts once requests have waited without a break for so long. */
-const LASTING_MS = knob('shedding.lastingMs', 1000, [0, 50]);
-/** It is over when no request has found the node full for so long. */
+/** The queue's length is sampled so often, and compared with what left it in the last `SAMPLES`. */
+const SAMPLE_MS = knob('shedding.sampleMs', 50, [1]);
+const SAMPLES = 4;
+/** A sample is a rise if it is so many times the last rise. */
+const RISE = 1.1;
+/** A queue that has stood for so long is no burst. */
+const STANDING_MS = knob('shedding.standingMs', 1000, [0, 50]);
+/** An overload is over when no request has found the node full for so long. */
 const CALM_MS = 1000;
 const FIRST_PERIOD_MS = knob('shedding.periodMs', 1000, [10, 100]);
 const PERIOD_MS_MAX = 64_000;
-/** A period that follows another within `RELAPSE_MS` is `GROWTH` times as long. */
-const [RELAPSE_MS, GROWTH] = [5000, 4];
+/** A period that follows another within `RELAPSE_MS` is `BACKOFF` times as long. */
+const [RELAPSE_MS, BACKOFF] = [5000, 4];
+
+type Sample = { readonly atMs: number; readonly departures: number };
 
 export class Shedding {
   #untilMs = -Infinity;
   #periodMs = 0;
   #fullAtMs = -Infinity;
+  #queue = { sinceMs: 0, peak: 0, rises: 0, samples: [] as Sample[] };
+  #departures = 0;
 
   /** Call it for each request that finds the node full. */
   refuses(nowMs: number): boolean {
@@ -26,12 +38,36 @@ export class Shedding {
     return nowMs < this.#untilMs;
   }
 
-  /** A request has waited in vain, in a queue that has not been empty for `queuedMs`. */
-  timedOut(nowMs: number, queuedMs: number): void {
-    if (queuedMs < LASTING_MS.value || nowMs < this.#untilMs) return;
+  queueFormed(nowMs: number): void {
+    const samples = [{ atMs: nowMs, departures: this.#departures }];
+    this.#queue = { sinceMs: nowMs, peak: 0, rises: 0, samples };
+  }
+
+  departed(): void {
+    this.#departures += 1;
+  }
+
+  /** Call it often while the queue is not empty. */
+  observe(nowMs: number, length: number): void {
+    const [queue, departures] = [this.#queue, this.#departures];
+    if (nowMs - queue.samples.at(-1)!.atMs < SAMPLE_MS.value) return;
+    queue.samples = [...queue.samples.slice(-SAMPLES), { atMs: nowMs, departures }];
+    if (length < RISE * queue.peak) return;
+    queue.peak = length;
+    queue.rises += 1;
+    const isLong = length > departures - queue.samples[0]!.departures;
+    if (isLong && queue.rises >= SAMPLES) this.#begin(nowMs);
+  }
+
+  timedOut(nowMs: number): void {
+    if (nowMs - this.#queue.sinceMs >= STANDING_MS.value) this.#begin(nowMs);
+  }
+
+  #begin(nowMs: number): void {
+    if (nowMs < this.#untilMs) return;
     this.#periodMs =
       nowMs - this.#untilMs < RELAPSE_MS
-        ? Math.min(PERIOD_MS_MAX, GROWTH * this.#periodMs)
+        ? Math.min(PERIOD_MS_MAX, BACKOFF * this.#periodMs)
         : FIRST_PERIOD_MS.value;
     this.#untilMs = nowMs + this.#periodMs;
   }

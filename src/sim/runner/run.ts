@@ -91,6 +91,7 @@ const run = (options: RunOptions): RunResult => {
     config: Side === TypedWorkload ? withEagerSweeps(config) : config,
     actorHost,
     watch,
+    waitsInLine: true,
     access: SIGNED_ACCESS,
     hasSecondAddresses: scenario.hasSecondAddresses,
     strong: scenario.strong === 'founded' ? [prefix] : [],

@@ -71,6 +71,8 @@ export type WorldOptions = {
   readonly watch?: WatchOf | undefined;
   /** What coordinators run in; every host must give the same transcript. */
   readonly actorHost?: ActorHost | undefined;
+  /** Whether the requests of `ask` wait at a full node (RULES A27), as if on one connection. */
+  readonly waitsInLine?: boolean;
   /** Without it, the nodes serve all clients. */
   readonly access?: Pick<NodeParts, 'admit' | 'signedTokens'>;
   /** Default: HASTY_LOG. */
@@ -503,7 +505,7 @@ export class World {
         return;
       }
       this.#tell({ type: 'asked', host, request });
-      host.node.handler.handle(request, (answer) => {
+      const hear = (answer: HandledReply): void => {
         this.#tell({ type: 'answered', host, request, reply: answer });
         answered(answer);
         if (answer.type === 'applied' && this.#atNextAck !== undefined) {
@@ -513,7 +515,10 @@ export class World {
         }
         // The answer has left the node, and arrives even if the node dies.
         this.clock.schedule(() => reply(answer), CLIENT_DELAY_MS);
-      });
+      };
+      const deadline = host.node.handler.deadlineOf!(request);
+      if (this.#options.waitsInLine) deadline.caller = { connection: this };
+      host.node.handler.handle(request, hear, deadline);
     };
     this.clock.schedule(arrive, CLIENT_DELAY_MS);
   }

@@ -80,8 +80,6 @@ export class WaitingLine {
   readonly #shedding = new Shedding();
   readonly #meter: (steps: number) => boolean;
   #bytes = 0;
-  /** The line has not been empty since this time. */
-  #sinceMs = 0;
   #resumed: HandledRequest | undefined;
   #timer: Timer | undefined;
   #isDue = false;
@@ -109,7 +107,7 @@ export class WaitingLine {
       if (queue !== undefined) this.#refuse(request, answer, FULL);
       return queue !== undefined;
     }
-    if (this.size === 0) this.#sinceMs = nowMs;
+    if (this.size === 0) this.#shedding.queueFormed(nowMs);
     this.#add(queue ?? this.#newQueue(caller), {
       request,
       answer,
@@ -200,6 +198,7 @@ export class WaitingLine {
   /** Ends the waits that are over, and lets urgent operations pass the other connections. */
   readonly #sweep = (): void => {
     const nowMs = this.#dependencies.clock.monotonicMs();
+    this.#shedding.observe(nowMs, this.size);
     for (const queue of this.#queues.values()) {
       for (let waiter = queue.waiters.first, next; waiter !== undefined; waiter = next) {
         next = waiter.after;
@@ -218,9 +217,10 @@ export class WaitingLine {
     const error = caller.refusal?.();
     if (error !== undefined) return this.#refuse(request, answer, failedReply(error));
     if (nowMs > waiter.untilMs) {
-      if (!caller.isRedis) this.#shedding.timedOut(nowMs, nowMs - this.#sinceMs);
+      if (!caller.isRedis) this.#shedding.timedOut(nowMs);
       return this.#refuse(request, answer, FULL);
     }
+    this.#shedding.departed();
     this.#resumed = request;
     try {
       waiter.resume(request, answer, deadline);

@@ -122,7 +122,7 @@ export const LIMITS = {
   coordinatorsMax: count(
     4096,
     [1, 1_000_000],
-    'Most requests that this node coordinates at once. Further ones fail with `OVERLOADED`.',
+    'Most requests that this node coordinates at once. Further ones wait briefly, or fail with `OVERLOADED`.',
   ),
   turnStepsMax: live.count(
     500_000,
@@ -133,7 +133,7 @@ export const LIMITS = {
     waitingMin: live.count(
       32,
       [1, 1_000_000],
-      'Requests that may wait at this node even when it is overloaded; further ones fail with `OVERLOADED`. The limit grows to what the node completes in 50 ms, up to 512. Lower values shorten waits but refuse bursts.',
+      'Requests that may be under way at this node even when it is overloaded; further ones wait briefly, or fail with `OVERLOADED`. The limit grows to what the node completes in 50 ms, up to 512.',
     ),
     oneKeyMax: live.count(
       8,
