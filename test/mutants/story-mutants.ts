@@ -598,9 +598,9 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     name: 'a waiting write that runs after its client has gone (A27)',
     changes: [
       [
-        'src/node/requests/coordinator/waiting-line',
-        'const error = caller.refusal?.();',
-        'const error = undefined; if (caller.refusal?.()) return this.#dependencies.clock.setTimeout(() => waiter.resume(request, answer, deadline.step(3000)), 400);',
+        'src/node/clients/client-api/client-session',
+        '{ connection: this, refusal }',
+        '{ connection: this }',
       ],
     ],
     story: ['test/sim/line-stories', 'its connection closes'],

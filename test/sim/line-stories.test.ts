@@ -164,9 +164,9 @@ for (const [what, written, leave] of [
       assert.equal(queuedAt(world), 2);
       leave(socket, cluster);
       await after(25);
-      assert.equal(queuedAt(world), written);
+      const queued = queuedAt(world);
       await after(1000);
-      assert.equal(writtenIn(world), written);
+      assert.deepEqual([writtenIn(world), queued], [written, written]);
     }),
   );
 }

@@ -1,6 +1,6 @@
 /**
  * Reads the pages of one pass over the partitions. In a small store the time goes into round trips,
- * so the first pages of the next partitions are read ahead, until one partition proves large.
+ * so the first pages of the next partitions are read ahead, while most pages are small.
  */
 import { knob } from '../../core/base/knobs.ts';
 import { CommandError } from '../../core/datatypes/results.ts';
@@ -13,6 +13,8 @@ export type Wanted = Pick<ScanRequest, 'database' | 'prefix'>;
 
 /** A page that is read ahead has at most so many rows. */
 const SMALL_ROWS = knob('redis.smallPageRows', 64, [2]);
+/** So many of the pages must be whole, small partitions. A busy owner cuts even such a page short. */
+const SMALL_SHARE = 3 / 4;
 /**
  * A pass holds at most so many such pages. It asks for none while the whole port awaits as many,
  * since an owner refuses pages once 64 wait.
@@ -26,8 +28,7 @@ export class PageReader {
   readonly #ahead = new Map<number, Promise<KeysReply | FailedReply>>();
   /** No page of this partition or a later one has been asked for. */
   #unasked = 0;
-  #isSmall = true;
-  readonly #seen = { partitions: 0, keys: 0 };
+  readonly #seen = { pages: 0, small: 0, keys: 0 };
 
   constructor(requests: NodeRequests, partitions: number, wanted: Wanted) {
     this.#requests = requests;
@@ -45,12 +46,12 @@ export class PageReader {
     this.#unasked = Math.max(this.#unasked, partition + 1);
     const page = await (early ?? this.#requests.scan({ partition, after, limit, ...this.#wanted }));
     if (page.type === 'failed') throw new CommandError(failureOf(page, 'read').text);
-    this.#isSmall &&= page.next === undefined && page.keys.length < SMALL_ROWS.value;
-    if (!this.#isSmall || after !== undefined) return page;
-    const seen = this.#seen;
-    seen.partitions += 1;
-    seen.keys += page.keys.length;
-    this.#readAhead(((keysLeft - page.keys.length) * seen.partitions) / (seen.keys + 1));
+    const [seen, { length }] = [this.#seen, page.keys];
+    seen.pages += 1;
+    seen.keys += length;
+    if ((after ?? page.next) === undefined && length < SMALL_ROWS.value) seen.small += 1;
+    if (seen.small >= SMALL_SHARE * seen.pages)
+      this.#readAhead(((keysLeft - length) * seen.pages) / (seen.keys + 1));
     return page;
   }
 
