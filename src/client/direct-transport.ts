@@ -15,6 +15,7 @@ import type {
 import { Client } from './api/client.ts';
 import type { ClientOptions, ClientParts } from './api/client.ts';
 import { nodeHeed, nodeWarn } from './transport/node-socket.ts';
+import { nodeTracing } from './transport/node-tracing.ts';
 import type { Ending, Transport } from './transport/transport.ts';
 
 /** A client of a node in this process: no socket, no codec. */
@@ -23,7 +24,11 @@ export const clientOver = (
   parts: ClientParts,
   options?: ClientOptions,
 ): Client =>
-  new Client(directTransport(handler), { heed: nodeHeed, warn: nodeWarn, ...parts }, options);
+  new Client(
+    directTransport(handler),
+    { heed: nodeHeed, warn: nodeWarn, tracing: nodeTracing, ...parts },
+    options,
+  );
 
 const CANCELLED = new CoterieError('CANCELLED', 'cancelled by its client');
 

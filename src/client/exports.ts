@@ -35,6 +35,8 @@ export { bytes, cbor, json, text } from './datatypes/codecs.ts';
 export type { Codec } from './datatypes/codecs.ts';
 export { addWinsMap, counter, observedRemoveSet } from './datatypes/causal-types.ts';
 export type { CounterFace, MapFace, MapState, SetFace } from './datatypes/causal-types.ts';
+export type { StandardSchema } from './datatypes/schema.ts';
+export type { CallEvent } from './transport/tracing.ts';
 export type { ClientEvent } from './transport/events.ts';
 export type { CounterHandle, MapHandle, SetHandle } from './handles/handles.ts';
 export type {

@@ -83,13 +83,15 @@ export class OrderedWrites {
    */
   async write(text: string, write: OrderedWrite): Promise<boolean> {
     const key = keyOf(text);
-    return this.#executor.whole({}, (timed: Timed) => {
-      return new Promise<boolean>((resolve, reject) => {
-        const queue = this.#queues.get(key) ?? [];
-        queue.push({ write, timed, resolve, reject });
-        if (!this.#queues.has(key)) void this.#drain(key, queue);
-      });
-    });
+    return this.#executor.traced(write.type === 'put' ? 'put' : 'delete', key, () =>
+      this.#executor.whole({}, (timed: Timed) => {
+        return new Promise<boolean>((resolve, reject) => {
+          const queue = this.#queues.get(key) ?? [];
+          queue.push({ write, timed, resolve, reject });
+          if (!this.#queues.has(key)) void this.#drain(key, queue);
+        });
+      }),
+    );
   }
 
   async #drain(key: Key, queue: Waiting[]): Promise<void> {

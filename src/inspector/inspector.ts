@@ -87,7 +87,11 @@ export const createInspector = (parts: InspectorParts): Inspector => {
       const shown = { mayFault: faults !== undefined, valuesShown: values === 'shown' };
       const writes = shown.mayFault ? 'allowed' : 'refused';
       const openData = (name: string): DataSession => {
-        const client = clientOver(withUnsampledLookups(node.handler, recorder), { clock, random });
+        const client = clientOver(withUnsampledLookups(node.handler, recorder), {
+          clock,
+          random,
+          tracing: undefined,
+        });
         return new DataSession({ name, client, clock, turns: node.turns, values, writes });
       };
       const feed = new Feed({ self, clock, node, desk, openData, ...shown });

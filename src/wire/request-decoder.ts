@@ -216,7 +216,13 @@ const readShared = (options: Options, into: Draft<GetRequest> | Draft<PutRequest
   }
   const scope = scopeIn(options);
   if (scope !== undefined) into.scope = scope;
-  const { traceparent } = options;
+  readTraceparent(options, into);
+};
+
+const readTraceparent = (
+  { traceparent }: Options,
+  into: { traceparent?: string | undefined },
+): void => {
   // Never a reason to refuse a request.
   if (typeof traceparent === 'string' && traceparent.length <= TRACEPARENT_MAX) {
     into.traceparent = traceparent;
@@ -230,7 +236,7 @@ const scopeIn = ({ scope }: Options): GetRequest['scope'] => {
 
 const operateOf = (fields: Fields, limits: RequestLimits): OperateRequest => {
   const options = optionsAt(fields, 4);
-  return {
+  const request: Draft<OperateRequest> = {
     type: 'operate',
     key: keyAt(fields, 2),
     commands: commandsOf(fields[3]),
@@ -243,6 +249,8 @@ const operateOf = (fields: Fields, limits: RequestLimits): OperateRequest => {
     ...operationIdIn(options),
     ...(flagOf(options, 'stamped') && { stamped: true }),
   };
+  readTraceparent(options, request);
+  return request;
 };
 
 const operationIdIn = ({

@@ -3,7 +3,7 @@
  * folder. Needs the package registry; run by .ci/run, not by npm test.
  */
 import * as assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +12,14 @@ import { LiveCluster } from '../live/harness.ts';
 import { suite } from '../suite.ts';
 
 /** Releases that run on Node 20. */
-const VERSIONS = { express: '4.22.1', 'express-session': '1.18.2', keyv: '5.6.0' };
+const VERSIONS = {
+  express: '4.22.1',
+  'express-session': '1.18.2',
+  keyv: '5.6.0',
+  zod: '4.6.7',
+  '@opentelemetry/api': '1.9.1',
+  '@opentelemetry/sdk-trace-node': '2.12.2',
+};
 
 const documents = suite('programs in documents, with other packages');
 const programs = PROGRAMS.filter(({ packages }) => packages.length > 0);
@@ -41,5 +48,21 @@ for (const program of programs) {
     runProgram(program, project, cluster),
   );
 }
+
+documents("json takes its type from the input of zod's schema", () => {
+  writeFileSync(
+    join(project, 'typed.mts'),
+    `import { connect, json } from 'coterie/client';
+    import { z } from 'zod';
+    const users = connect('').as(json(z.object({ age: z.string().transform(Number) })));
+    export const age: string = (await users.get('a')).values[0].age;
+    // @ts-expect-error
+    await users.set('a', { age: 1 });`,
+  );
+  const tsc = join(project, 'node_modules/coterie/node_modules/.bin/tsc');
+  const args = '--ignoreConfig --noEmit --strict --skipLibCheck --module nodenext typed.mts';
+  const { status, stdout } = spawnSync(tsc, args.split(' '), { cwd: project, encoding: 'utf8' });
+  assert.equal(status, 0, stdout);
+});
 
 documents.run();

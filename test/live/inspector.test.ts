@@ -250,6 +250,19 @@ inspector('a failed request leaves its story without sampling', async ({ nodes, 
   assert.equal(ofCause(viewer, cause).length, 0);
 });
 
+inspector("a set joins its client's trace, at whichever node", async ({ nodes, viewer }) => {
+  for (const [at, { url }] of nodes.entries()) {
+    const trace = String(at + 1).repeat(32);
+    await using client = connect(url, { addresses: 'given' });
+    await client.set('traced-set', 'x', { traceparent: `00-${trace}-${'7'.repeat(16)}-01` });
+    await viewer.until('its span is there', () =>
+      spansOf(viewer.records)
+        .resourceSpans.flatMap(({ scopeSpans }) => scopeSpans[0]!.spans)
+        .some(({ name, traceId }) => name === 'coterie operation' && traceId === trace),
+    );
+  }
+});
+
 inspector('a request that is refused at once is listed among the failed', async (context) => {
   const { nodes, viewer } = context;
   const client = nodes[0]!.client();

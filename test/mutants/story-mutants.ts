@@ -535,6 +535,11 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     story: ['test/client/api/lease', 'fail together'],
   },
   {
+    name: 'a tracing channel that shows results',
+    changes: [['src/client/transport/node-tracing', 'await (outcome =', 'return await (outcome =']],
+    story: ['test/client/transport/node-tracing', 'with its method and key'],
+  },
+  {
     name: 'a renewal that drops plain siblings (T11)',
     changes: [['src/core/datatypes/commands/table', '!hasPlainValue(record, nowMs)', 'true']],
     story: ['test/client/api/expiry', 'expire loses no value'],

@@ -109,7 +109,7 @@ requests(
         [{ dw: 0 }, [...allPuts, 'operate']],
         [{ strict: true }, [...gets, ...allPuts, 'range', 'watch', 'watch-group']],
         [{ scope: 'all' }, [...gets, ...allPuts, 'operate']],
-        [{ traceparent: '00' }, [...gets, ...allPuts]],
+        [{ traceparent: '00' }, [...gets, ...allPuts, 'operate']],
         [{ timeoutMs: 30_001 }, [...READS, ...WRITES]],
         [{ key: databaseKey(1, 'user:4:a') }, ofKeys],
         [{ key: rowKey('user:', '4:a') }, ofKeys],

@@ -11,6 +11,7 @@
  */
 // For `await using`: the user's tsconfig may lack this lib.
 /// <reference lib="esnext.disposable" preserve="true" />
+import { CoterieError } from '../../core/base/errors.ts';
 import type { RingReply } from '../../wire/client-messages.ts';
 import type { Status } from '../../wire/status.ts';
 import type { CommandInput, Operated } from '../calls/commands.ts';
@@ -52,6 +53,7 @@ import type { KeyAccess } from '../handles/key-access.ts';
 import { ListHandle, SortedSetHandle } from '../handles/ordered-handles.ts';
 import type { ListOptions } from '../handles/ordered-handles.ts';
 import type { ClientEvent } from '../transport/events.ts';
+import type { Traced } from '../transport/tracing.ts';
 import type { Transport } from '../transport/transport.ts';
 import { Executor } from './executor.ts';
 import type { BuildRequest, ClientParts } from './executor.ts';
@@ -91,11 +93,14 @@ export type { ContextInput, KeyInput, KeyPart, ValueInput } from '../calls/input
 export type * from '../calls/options.ts';
 
 const STATUS_EVERY_MS = 1000;
+const NO_LISTENER =
+  'on takes only a function, as in db.on((event) => log(event.type)); errors reject the call that failed';
 const UNREAD = 'putMany is no promise: iterate over its results, or await setMany instead.';
 
 /** A client of a cluster, or of a node in this process. One handles many requests at once. */
 export class Client {
   readonly #executor: Executor;
+  readonly #traced: Traced;
   readonly #reader: Reader;
   readonly #writer: Writer;
   readonly #setter: Setter;
@@ -109,6 +114,7 @@ export class Client {
   constructor(transport: Transport, parts: ClientParts, options: ClientOptions = {}) {
     const session = options.session === true ? new Session() : undefined;
     this.#executor = new Executor(transport, parts, options);
+    this.#traced = this.#executor.traced;
     this.#warnOnce = parts.warn;
     this.#reader = new Reader(this.#executor, session);
     this.#writer = new Writer(this.#executor, session);
@@ -124,6 +130,7 @@ export class Client {
     };
     this.#ranges = new Ranges(this.#executor, this.#reader, this.#writer);
     this.#access = {
+      traced: this.#traced,
       operate: (...args) => operate(this.#executor, ...args),
       watch: (key, all, show) => mapped(watchKey(this.#executor, key, all), show),
     };
@@ -131,10 +138,11 @@ export class Client {
 
   /**
    * Calls `listener` with each event until the returned function is called. An error it throws
-   * disturbs no operation; it becomes an unhandled rejection.
+   * disturbs no operation; it becomes an unhandled rejection. It runs in this call's async context.
    */
   on(listener: (event: ClientEvent) => void): () => void {
-    return this.#executor.events.on(listener);
+    if (typeof listener !== 'function') throw new CoterieError('BAD_ARGUMENT', NO_LISTENER);
+    return this.#executor.events.on(listener, this.#executor.bind(listener));
   }
 
   /** Events from now on, until the client is closed. */
@@ -161,8 +169,10 @@ export class Client {
    */
   async get(key: KeyInput, options: GetOptions = {}): Promise<Values> {
     const name = keyOf(key);
-    return this.#executor.whole(options, (timed) =>
-      this.#reader.read(this.#reader.newGet(name, timed, 'one-owner'), timed),
+    return this.#traced('get', name, () =>
+      this.#executor.whole(options, (timed) =>
+        this.#reader.read(this.#reader.newGet(name, timed, 'one-owner'), timed),
+      ),
     );
   }
 
@@ -178,7 +188,8 @@ export class Client {
   async set(key: KeyInput, value: ValueInput, options: SetOptions = {}): Promise<void> {
     checkPlace(arguments, 2, LIFETIME);
     const bytes = bytesToSend(value, 'text or bytes (for JSON, use db.as(json()).set)');
-    return this.#setter.set(keyOf(key), bytes, options);
+    const name = keyOf(key);
+    return this.#traced('set', name, () => this.#setter.set(name, bytes, options));
   }
 
   /**
@@ -191,20 +202,25 @@ export class Client {
     options: SetOptions = {},
   ): Promise<Uint8Array | undefined> {
     checkPlace(arguments, 2, LIFETIME);
-    return modify(this[INTERNALS], keyOf(key), change, options);
+    const name = keyOf(key);
+    return this.#traced('modify', name, () => modify(this[INTERNALS], name, change, options));
   }
 
   /** Sets each entry, with a deadline of its own. If any fails, it rejects with a `SetManyError`. */
   async setMany(entries: Entries<ValueInput>, options: SetOptions = {}): Promise<void> {
     checkPlace(arguments, 1, LIFETIME);
-    return setMany(this[INTERNALS], entries, (value) => value, { ...options });
+    return this.#traced('setMany', undefined, () =>
+      setMany(this[INTERNALS], entries, (value) => value, { ...options }),
+    );
   }
 
   /** Writes one value, replacing exactly what `context` has seen. */
   async put(key: KeyInput, value: ValueInput, options: WriteOptions = {}): Promise<Applied> {
     checkPlace(arguments, 2, LIFETIME);
     const [name, bytes] = [keyOf(key), bytesToSend(value, 'text or bytes (for JSON, use putJson)')];
-    return this.#executor.whole(options, (timed) => this.#writer.write(name, bytes, timed));
+    return this.#traced('put', name, () =>
+      this.#executor.whole(options, (timed) => this.#writer.write(name, bytes, timed)),
+    );
   }
 
   /** Like `put`, with the value written as JSON. */
@@ -216,10 +232,12 @@ export class Client {
   /** Deletes what `context` has seen; without one it reads first. The key may be of any type. */
   async delete(key: KeyInput, options: WriteOptions = {}): Promise<Applied> {
     const name = keyOf(key);
-    return this.#executor.whole(options, (timed) =>
-      timed.context === undefined
-        ? this.#updater.delete({ key: name, options: timed })
-        : this.#writer.write(name, 'tombstone', timed),
+    return this.#traced('delete', name, () =>
+      this.#executor.whole(options, (timed) =>
+        timed.context === undefined
+          ? this.#updater.delete({ key: name, options: timed })
+          : this.#writer.write(name, 'tombstone', timed),
+      ),
     );
   }
 
@@ -259,8 +277,10 @@ export class Client {
     checkUpdateOptions({ keepTtl });
     const name = keyOf(key);
     const merge = options.merge as Merge | AnyMergeable | undefined;
-    return this.#executor.whole(options, (timed) =>
-      this.#updater.run({ key: name, change, merge, keepTtl, options: timed }),
+    return this.#traced('update', name, () =>
+      this.#executor.whole(options, (timed) =>
+        this.#updater.run({ key: name, change, merge, keepTtl, options: timed }),
+      ),
     );
   }
 
@@ -270,7 +290,8 @@ export class Client {
    * refuses siblings that differ (TOO_MANY_SIBLINGS).
    */
   async expire(key: KeyInput, ttlMs: number, options: ExpireOptions = {}): Promise<boolean> {
-    return expire(this[INTERNALS], keyOf(key), ttlMs, options);
+    const name = keyOf(key);
+    return this.#traced('expire', name, () => expire(this[INTERNALS], name, ttlMs, options));
   }
 
   /**
@@ -282,7 +303,8 @@ export class Client {
    */
   async lease(key: KeyInput, options: LeaseOptions): Promise<Lease> {
     checkPlace(arguments, 1, LIFETIME);
-    return acquireLease(this[INTERNALS], keyOf(key), options);
+    const name = keyOf(key);
+    return this.#traced('lease', name, () => acquireLease(this[INTERNALS], name, options));
   }
 
   /**
@@ -296,7 +318,8 @@ export class Client {
   ): Promise<Total<By>> {
     checkPlace(arguments, 2, LIFETIME);
     const all = { ...options, bigint: typeof by === 'bigint' };
-    return new CounterHandle<Total<By>>(this.#access, key, all).increment(by);
+    const traced: Traced = (_, name, call) => this.#traced('increment', name, call);
+    return new CounterHandle<Total<By>>({ ...this.#access, traced }, key, all).increment(by);
   }
 
   /** The counter at `key`. With `bigint` its totals are bigints. */
@@ -353,7 +376,8 @@ export class Client {
     options: OperateOptions = {},
   ): Promise<Operated> {
     checkOperateOptions(options);
-    return operate(this.#executor, keyOf(key), commands, options);
+    const name = keyOf(key);
+    return this.#traced('operate', name, () => operate(this.#executor, name, commands, options));
   }
 
   /**
@@ -451,7 +475,9 @@ export class Client {
    * messages and the writes that it has sent. Resolves to the number of subscribers in the site.
    */
   publish(channel: KeyPart, message: ValueInput, options: PublishOptions = {}): Promise<number> {
-    return publish(this.#executor, channel, message, options);
+    return this.#traced('publish', undefined, () =>
+      publish(this.#executor, channel, message, options),
+    );
   }
 
   /**
@@ -468,19 +494,26 @@ export class Client {
 
   /** Who owns which partition, as the connected node knows it. */
   async ring(options: OperationOptions = {}): Promise<RingReply> {
-    return expected(await this.#executor.one(() => ({ type: 'ring' }), options), 'ring-is');
+    return expected(
+      await this.#traced('ring', undefined, () =>
+        this.#executor.one(() => ({ type: 'ring' }), options),
+      ),
+      'ring-is',
+    );
   }
 
   /** Brings all reachable owners of `key` to the same record. */
   async repair(key: KeyInput, options: OperationOptions = {}): Promise<void> {
     const name = keyOf(key);
     const build: BuildRequest = (timeoutMs) => ({ type: 'repair', key: name, timeoutMs });
-    expected(await this.#executor.one(build, options), 'done');
+    expected(await this.#traced('repair', name, () => this.#executor.one(build, options)), 'done');
   }
 
   /** The cluster as the connected node sees it. A node of an older release may lack some fields. */
   async status(options: OperationOptions = {}): Promise<Status> {
-    const reply = await this.#executor.one(() => ({ type: 'status' }), options);
+    const reply = await this.#traced('status', undefined, () =>
+      this.#executor.one(() => ({ type: 'status' }), options),
+    );
     return expected(reply, 'status-is').status as Status;
   }
 
@@ -506,7 +539,7 @@ export class Client {
     options: OperationOptions = {},
   ): Promise<Readonly<Record<string, unknown>>> {
     const build: BuildRequest = (timeoutMs) => ({ type: 'admin', command, args, timeoutMs });
-    const reply = await this.#executor.one(build, options);
+    const reply = await this.#traced('admin', undefined, () => this.#executor.one(build, options));
     return expected(reply, 'admin-is').result;
   }
 
@@ -515,7 +548,7 @@ export class Client {
    * ended. The results of earlier calls are discarded. If the function fails, the old token stays.
    */
   renewToken(options: OperationOptions = {}): Promise<void> {
-    return renewToken(this.#executor, options);
+    return this.#traced('renewToken', undefined, () => renewToken(this.#executor, options));
   }
 
   /**

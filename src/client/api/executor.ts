@@ -18,6 +18,8 @@ import { runOperation } from '../transport/operation.ts';
 import type { Answered, OperationPlan } from '../transport/operation.ts';
 import { RetryBudget } from '../transport/restraint.ts';
 import type { Tokens } from '../transport/tokens.ts';
+import { NO_TRACING } from '../transport/tracing.ts';
+import type { Traced, Tracing } from '../transport/tracing.ts';
 import type { Transport } from '../transport/transport.ts';
 import { OpenRequests } from './open-requests.ts';
 import { Stamps } from './stamps.ts';
@@ -33,6 +35,7 @@ export type ClientParts = {
   readonly heed?: ((signal: AbortSignal) => void) | undefined;
   /** Tells the programmer of a mistake that no result can show. */
   readonly warn?: ((text: string) => void) | undefined;
+  readonly tracing?: Tracing | undefined;
 };
 
 /** Makes the request of one try: `timeoutMs` is the time the node may take. */
@@ -68,6 +71,8 @@ export class Executor {
   readonly random: Random;
   readonly events: Events;
   readonly tokens: Tokens | undefined;
+  readonly traced: Traced;
+  readonly bind: Tracing['bind'];
   /** Dates the writes. */
   readonly stamps: Stamps;
   /** The unanswered requests for one key or for many. */
@@ -93,6 +98,9 @@ export class Executor {
     this.random = parts.random;
     this.events = parts.events ?? new Events();
     this.tokens = parts.tokens;
+    const { traced, bind } = parts.tracing ?? NO_TRACING;
+    this.traced = traced;
+    this.bind = bind;
     this.stamps = new Stamps(parts.clock);
     this.events.on((event) => {
       if (event.type === 'connected') this.stamps.heard(event.nowMs);

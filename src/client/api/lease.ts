@@ -67,11 +67,12 @@ export const acquireLease = async (
 ): Promise<Lease> => {
   // Null, since the check passes over an option that is undefined.
   checkLeaseOptions({ ...options, ttlMs: options?.ttlMs ?? null });
-  const { ttlMs, timeoutMs = Infinity, signal } = options;
+  const { ttlMs, timeoutMs = Infinity, signal, traceparent } = options;
   const { executor, leaseQueues } = internals;
   const { clock, random } = executor;
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   const write = writeOfNewHolder(internals, key, ttlMs);
+  // `timed` also lets any number of waiters listen to one signal.
   const waiter = { ...executor.timed({ signal }), deadlineMs };
   const queue = leaseQueues.get(key) ?? new LeaseQueue(executor, key);
   leaseQueues.set(key, queue);
@@ -81,7 +82,7 @@ export const acquireLease = async (
     if (queue.size > 1 && timeoutMs > 0) await queue.untilTurn(waiter);
     for (let attempt = 1; ; attempt++) {
       try {
-        const written = await write('acquire', { signal });
+        const written = await write('acquire', { signal, traceparent });
         const nowMs = clock.monotonicMs();
         if (written !== undefined) {
           if (written.ageMs() < ttlMs * TRUSTED_FOR) return hold(internals, write, written, ttlMs);

@@ -12,6 +12,7 @@ export const planOfGets = (
   reader: Reader,
   options: Timed<GetOptions>,
 ): ManyPlan<GotOne> => ({
+  method: 'getMany',
   sizes: gets.map(({ key }) => key.length),
   request: (indexes, timeoutMs) => ({
     type: 'get-many',
@@ -19,7 +20,7 @@ export const planOfGets = (
   }),
   take: (index, answer) => {
     if (answer.type !== 'value') return undefined;
-    const values = new Values(answer);
+    const values = new Values(answer, gets[index]!.key);
     // A stale answer is asked for again, by itself.
     return reader.notice(gets[index]!.key, values) === 'fresh' ? { index, values } : undefined;
   },
@@ -34,6 +35,7 @@ export const planOfPuts = (
   writer: Writer,
   options: Timed<PutOptions>,
 ): ManyPlan<PutOne> => ({
+  method: 'putMany',
   sizes: puts.map(({ key, value }) => key.length + value.length),
   request: (indexes, timeoutMs, attempt) => ({
     type: 'put-many',

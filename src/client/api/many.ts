@@ -22,6 +22,7 @@ export type GotOne = OneOf<'values', Values>;
 export type PutOne = OneOf<'applied', Applied>;
 
 export type ManyPlan<One> = {
+  readonly method: 'getMany' | 'putMany';
   /** Approximate bytes of each, to keep batches far below the frame limit. */
   readonly sizes: readonly number[];
   readonly request: (
@@ -52,7 +53,7 @@ const asUnknown = (error = new CoterieError('CONNECTION_LOST', 'no answer')): Co
  * close waits for them. `failedUnread` is called at the end if some failed and nobody has iterated.
  */
 export const runMany = <One extends GotOne | PutOne>(
-  { sizes, request, take, single }: ManyPlan<One>,
+  { method, sizes, request, take, single }: ManyPlan<One>,
   executor: Executor,
   options: Timed,
   failedUnread?: (count: number) => void,
@@ -60,7 +61,9 @@ export const runMany = <One extends GotOne | PutOne>(
   /** Those yielded are blanked, not shifted out, which would move all the others each time. */
   const ready: (One | { readonly index: number; readonly error: unknown } | undefined)[] = [];
   let wake = (): void => undefined;
+  let firstError: unknown;
   const say = (one: (typeof ready)[number]): void => {
+    firstError ??= one?.error;
     ready.push(one);
     wake();
   };
@@ -118,13 +121,16 @@ export const runMany = <One extends GotOne | PutOne>(
   const lane = async (): Promise<void> => {
     while (next < sizes.length) await runBatch(nextBatch());
   };
-  executor
-    .counted(() => Promise.all(LANES.map(lane)))
-    .catch((error: unknown) => sizes.forEach((_, index) => say({ index, error })))
-    .then(() => {
-      const count = isRead ? 0 : ready.filter((one) => one?.error).length;
-      if (count > 0) failedUnread?.(count);
-    });
+  const runAll = async (): Promise<void> => {
+    await executor
+      .counted(() => Promise.all(LANES.map(lane)))
+      .catch((error: unknown) => sizes.forEach((_, index) => say({ index, error })));
+    const count = isRead ? 0 : ready.filter((one) => one?.error).length;
+    if (count > 0) failedUnread?.(count);
+    // Only a trace sees this. The caller gets each error with its entry.
+    if (firstError) throw firstError;
+  };
+  executor.traced(method, undefined, runAll).catch(() => undefined);
   let isRead = false;
   return (async function* () {
     isRead = true;

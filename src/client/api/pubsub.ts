@@ -55,6 +55,7 @@ export const subscribe = async (
   const names = [channels].flat().map(channelOf);
   const messages = keepWatching<Message>(
     executor,
+    { method: 'subscribe' },
     (timeoutMs) => ({ type: 'subscribe', kind, names, timeoutMs }),
     options,
     ({ rows, caughtUp }) =>

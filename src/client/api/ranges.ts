@@ -27,9 +27,9 @@ import type { Writer } from './writer.ts';
 export class Row extends Values {
   readonly sort: Uint8Array;
 
-  constructor(sort: Uint8Array, reply: ValueReply) {
-    super(reply);
-    this.sort = sort;
+  constructor(group: Key, sort: string, reply: ValueReply) {
+    super(reply, rowKey(group, sort));
+    this.sort = bytesOfString(sort);
   }
 
   /** A sort key that was given as text. Throws CoterieError BAD_ARGUMENT if it is not UTF-8. */
@@ -96,6 +96,10 @@ export class Ranges {
 
   async delete(name: KeyPart, options: DeleteRangeOptions): Promise<{ readonly deleted: number }> {
     const asked = groupRangeOf(name, options);
+    return this.#executor.traced('deleteRange', asked.group, () => this.#delete(asked, options));
+  }
+
+  async #delete(asked: GroupRange, options: DeleteRangeOptions): Promise<{ deleted: number }> {
     let deleted = 0;
     try {
       // A13: the read of a delete never degrades.
@@ -118,7 +122,12 @@ export class Ranges {
       if (!(error instanceof CoterieError)) throw error;
       const outcome = deleted > 0 ? 'unknown' : error.outcome;
       const message = `${deleted} rows were deleted, then: ${error.message}`;
-      throw new CoterieError(error.code, message, { ...error.details, outcome, deleted });
+      throw new CoterieError(
+        error.code,
+        message,
+        { ...error.details, outcome, deleted },
+        error.cause,
+      );
     }
     return { deleted };
   }
@@ -138,9 +147,9 @@ export class Ranges {
     for await (const page of this.#pages(asked, options)) {
       for (const sent of page.rows) {
         const key = rowKey(group, sent.sort);
-        let row = rowOf(sent.sort, page, sent);
+        let row = rowOf(group, sent.sort, page, sent);
         if (this.#reader.notice(key, row) === 'stale') {
-          row = rowOf(sent.sort, page, await this.#readAgain(key, options));
+          row = rowOf(group, sent.sort, page, await this.#readAgain(key, options));
         }
         goOnAt(sent === page.rows.at(-1) ? page.next : boundAfter(range, sent.sort));
         if (row.values.length > 0 || row.content) yield row;
@@ -176,8 +185,10 @@ export class Ranges {
     while (left > 0 && !isEmptyRange(range)) {
       const limit = Math.min(left, options.pageSize ?? Math.min(rowsMax, RANGE_LIMIT_MAX));
       const request = { ...how, range, limit };
-      const reply = await this.#executor.whole(options, (timed) =>
-        this.#executor.run((timeoutMs) => ({ ...request, timeoutMs }), timed, { key: group }),
+      const reply = await this.#executor.traced('range', group, () =>
+        this.#executor.whole(options, (timed) =>
+          this.#executor.run((timeoutMs) => ({ ...request, timeoutMs }), timed, { key: group }),
+        ),
       );
       const page = expected(reply, 'rows');
       yield page;
@@ -192,6 +203,7 @@ export class Ranges {
 const isUnknown = ({ outcome }: CoterieError): boolean => outcome === 'unknown';
 
 const rowOf = (
+  group: Key,
   sort: string,
   { node, degraded }: RowsReply,
   { values, content, context }: Pick<Values, 'values' | 'content' | 'context'>,
@@ -205,5 +217,5 @@ const rowOf = (
     node,
     degraded,
   } as ValueReply;
-  return new Row(bytesOfString(sort), reply);
+  return new Row(group, sort, reply);
 };

@@ -37,7 +37,7 @@ export class Reader {
         options,
         round === 1 ? { key, earlier } : { key },
       );
-      const values = new Values(expected(reply, 'value'));
+      const values = new Values(expected(reply, 'value'), key);
       if (this.notice(key, values) === 'fresh') return values;
       await this.#catchUp(key, options, round);
     }
@@ -50,7 +50,7 @@ export class Reader {
     } catch (error) {
       if (!(error instanceof CoterieError) || error.outcome === 'refused') throw error;
       const { code, message, details } = error;
-      throw new CoterieError(code, message, { ...details, outcome: 'refused' });
+      throw new CoterieError(code, message, { ...details, outcome: 'refused' }, error.cause);
     }
   }
 

@@ -19,7 +19,8 @@ export const renewToken = (executor: Executor, options: OperationOptions): Promi
         if (error === undefined) resolve();
         else reject(error);
       };
-      const cancel = (): void => end(new CoterieError('CANCELLED', 'the renewal was cancelled'));
+      const cancel = (): void =>
+        end(new CoterieError('CANCELLED', 'the renewal was cancelled', {}, signal?.reason));
       const timer = clock.setTimeout(() => {
         const why = tokens.isDemanded ? UNANSWERED : 'a node has not confirmed the token';
         end(new CoterieError('TIMEOUT', why));

@@ -29,7 +29,12 @@ export async function* scan(
   const prefix = options.prefix?.length ? keyOf(options.prefix) : undefined;
   const length =
     only === undefined
-      ? expected(await executor.one(() => ({ type: 'ring' }), options), 'ring-is').partitions
+      ? expected(
+          await executor.traced('ring', undefined, () =>
+            executor.one(() => ({ type: 'ring' }), options),
+          ),
+          'ring-is',
+        ).partitions
       : 1;
   const places: Place[] = Array.from({ length }, (_, each) => ({ partition: only ?? each }));
   const pages: Page[] = [];
@@ -41,7 +46,7 @@ export async function* scan(
       if (tries++ > 0) pagesMax = Math.max(1, pagesMax / 2);
       return { type: 'scan', ...place, limit, prefix, groups, database, timeoutMs };
     };
-    const reply = executor.one(build, options);
+    const reply = executor.traced('scan', undefined, () => executor.one(build, options));
     // The reader may stop before this page.
     reply.catch(() => undefined);
     return { place, reply, isAlone: pagesMax < 2 || length === 1 };

@@ -96,5 +96,5 @@ export const setMany = async <T>(
   const [refused, unknown] = [failed.refused.length, failed.unknown.length];
   const message = `of ${count} entries read, ${refused} were refused and ${unknown} are unknown; the first: ${first.message}`;
   const outcome = refused === count ? 'refused' : 'unknown';
-  throw Object.assign(new CoterieError(first.code, message, { outcome }), failed);
+  throw Object.assign(new CoterieError(first.code, message, { outcome }, first.cause), failed);
 };

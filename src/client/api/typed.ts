@@ -1,6 +1,8 @@
 /** A client whose values pass through one codec: `client.as(json<Cart>())`. */
 import { CoterieError } from '../../core/base/errors.ts';
+import { showKey } from '../../core/base/ids.ts';
 import { isThenable } from '../../core/base/realms.ts';
+import { keyOf } from '../calls/inputs.ts';
 import type { KeyInput, KeyPart, ValueInput } from '../calls/inputs.ts';
 import {
   BOUNDS,
@@ -22,7 +24,9 @@ import type {
   WatchGroupOptions,
   WriteOptions,
 } from '../calls/options.ts';
+import { keyOfRead } from '../calls/values.ts';
 import type { Values } from '../calls/values.ts';
+import { decoding } from '../datatypes/codecs.ts';
 import type { Codec } from '../datatypes/codecs.ts';
 import { INTERNALS } from './internals.ts';
 import type { Internals } from './internals.ts';
@@ -88,11 +92,17 @@ export class TypedClient<T> {
     options: GetOptions = {},
   ): AsyncIterableIterator<OneOf<'values', TypedValues<T>>> {
     return mapped(this.#client.getMany(keys, options) as AsyncGenerator<GotOne>, (one) => {
+      if (one.error) return one;
       try {
-        return one.error ? one : { index: one.index, values: this.#typed(one.values) };
+        return { index: one.index, values: this.#typed(one.values) };
       } catch (error) {
         if (error instanceof CoterieError) return { index: one.index, error };
-        throw error;
+        const details = { key: showKey(keyOfRead(one.values)) };
+        const message = 'the codec could not decode a stored value';
+        return {
+          index: one.index,
+          error: new CoterieError('BAD_ARGUMENT', message, details, error),
+        };
       }
     });
   }
@@ -134,6 +144,10 @@ export class TypedClient<T> {
     );
   }
 
+  #decode(key: KeyInput, value: Uint8Array): T {
+    return decoding(keyOf(key), () => this.#codec.decode(value));
+  }
+
   #typed<Read extends Values>(read: Read): Omit<Read, keyof Values> & TypedValues<T> {
     const typed = { ...read, contextText: read.contextText, values: read.decoded(this.#codec) };
     // Not enumerable, so that a row can be passed to `structuredClone`.
@@ -151,20 +165,21 @@ export class TypedClient<T> {
     change: Modification<T>,
     options: SetOptions = {},
   ): Promise<T | undefined> {
-    const codec = this.#codec;
     const made: Modification<Uint8Array> = (old) =>
-      whenMade(change(old && codec.decode(old)), (next) =>
-        next === undefined ? undefined : codec.encode(next),
+      whenMade(change(old && this.#decode(key, old)), (next) =>
+        next === undefined ? undefined : this.#codec.encode(next),
       );
     const left = await this.#client.modify(key, made, options);
-    return left && codec.decode(left);
+    return left && this.#decode(key, left);
   }
 
   async setMany(entries: Entries<T>, options: SetOptions = {}): Promise<void> {
     checkPlace(arguments, 1, LIFETIME);
-    return setMany(this.#client[INTERNALS], entries, (value) => this.#codec.encode(value), {
-      ...options,
-    });
+    return this.#client[INTERNALS].executor.traced('setMany', undefined, () =>
+      setMany(this.#client[INTERNALS], entries, (value) => this.#codec.encode(value), {
+        ...options,
+      }),
+    );
   }
 
   async put(key: KeyInput, value: T, options: WriteOptions = {}): Promise<Applied> {
@@ -182,7 +197,7 @@ export class TypedClient<T> {
     options: UpdateOptions = {},
   ): Promise<Applied> {
     const made = (siblings: readonly Uint8Array[]): Uint8Array | Promise<Uint8Array> =>
-      whenMade(change(siblings.map((each) => this.#codec.decode(each))), (next) =>
+      whenMade(change(siblings.map((each) => this.#decode(key, each))), (next) =>
         this.#codec.encode(next),
       );
     return this.#client.update(key, made, options);

@@ -19,6 +19,7 @@ import { isThenable } from '../../core/base/realms.ts';
 import { bytesOf } from '../calls/inputs.ts';
 import type { ValueInput } from '../calls/inputs.ts';
 import type { Applied, Merge, UpdateOptions } from '../calls/options.ts';
+import { decoding } from '../datatypes/codecs.ts';
 import { isDegradable, mergedState } from '../datatypes/mergeable.ts';
 import type { AnyMergeable } from '../datatypes/mergeable.ts';
 import { ownWriters } from '../datatypes/own-writers.ts';
@@ -159,7 +160,8 @@ export class Updater {
       return bytesOf((await changed(seen)) as ValueInput);
     }
     const tag = (): string => hexOf(this.#executor.random.bytes(8));
-    const { face, finish } = merge.edit(mergedState(merge, siblings) as never, {
+    const state = decoding(update.key, () => mergedState(merge, siblings));
+    const { face, finish } = merge.edit(state as never, {
       nowMs: this.#writer.nowMs(),
       tag,
       writerAfter: (seen) => ownWriters.take(seen, taken, tag),
@@ -175,9 +177,8 @@ export class Updater {
     const ends = new Set<() => void>();
     const late = this.#untilLate(update, ends).then(() => {
       const code = options.signal?.aborted === true ? 'CANCELLED' : 'TIMEOUT';
-      throw new CoterieError(code, 'the update function did not finish in time', {
-        outcome: 'refused',
-      });
+      const message = 'the update function did not finish in time';
+      throw new CoterieError(code, message, { outcome: 'refused' }, options.signal?.reason);
     });
     try {
       return await Promise.race([made, late]);

@@ -4,6 +4,7 @@
  * marked as a reset.
  */
 import { CoterieError } from '../../core/base/errors.ts';
+import type { Key } from '../../core/base/ids.ts';
 import type { ChangesReply, OpenWatch } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
 import type { OperationOptions } from '../calls/options.ts';
@@ -38,6 +39,7 @@ export const mayResume = (error: CoterieError): boolean =>
  */
 export const keepWatching = <Item>(
   executor: Executor,
+  { method, key }: { readonly method: string; readonly key?: Key },
   build: BuildRequest,
   options: OperationOptions,
   itemsOf: (changes: ChangesReply, reset: boolean) => readonly Item[],
@@ -74,7 +76,9 @@ export const keepWatching = <Item>(
         const triedAtMs = clock.monotonicMs();
         let openedAtMs = Infinity;
         try {
-          const first = await executor.one(build, { ...options, signal: over.signal });
+          const first = await executor.traced(method, key, () =>
+            executor.one(build, { ...options, signal: over.signal }),
+          );
           let changes: ChangesReply | undefined = expected(first, 'changes');
           watch = changes.watch;
           openedAtMs = clock.monotonicMs();

@@ -1,6 +1,5 @@
 /** Watches of a key and of a group, and what they yield. */
 import { CoterieError } from '../../core/base/errors.ts';
-import { bytesOfString } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { ChangedRow, ChangesReply, ValueReply } from '../../wire/client-messages.ts';
 import type { KeyPart } from '../calls/inputs.ts';
@@ -17,8 +16,8 @@ export class WatchedValues extends Values {
   /** The watch was lost and is open again. This is the present state, even if that is older. */
   readonly reset: boolean;
 
-  constructor(reply: ValueReply, reset: boolean) {
-    super(reply);
+  constructor(reply: ValueReply, reset: boolean, key: Key) {
+    super(reply, key);
     this.reset = reset;
   }
 }
@@ -48,9 +47,11 @@ export const watchKey = (
   const request = { type: 'watch', key, ...termsOf(key, options) } as const;
   return keepWatching(
     executor,
+    { method: 'watch', key },
     (timeoutMs) => ({ ...request, timeoutMs }),
     options,
-    (changes, reset) => changes.rows.map((row) => new WatchedValues(replyOf(row, changes), reset)),
+    (changes, reset) =>
+      changes.rows.map((row) => new WatchedValues(replyOf(row, changes), reset, key)),
   );
 };
 
@@ -68,11 +69,12 @@ export const watchGroup = (
   const request = { type: 'watch-group', group, range, ...termsOf(group, options) } as const;
   return keepWatching<GroupChange>(
     executor,
+    { method: 'watchGroup', key: group },
     (timeoutMs) => ({ ...request, timeoutMs }),
     options,
     (changes, reset) => [
       ...(reset ? [{ reset }] : []),
-      ...changes.rows.map((row) => new Row(bytesOfString(row.sort), replyOf(row, changes))),
+      ...changes.rows.map((row) => new Row(group, row.sort, replyOf(row, changes))),
       ...(changes.caughtUp
         ? [{ caughtUp: true, ...(changes.degraded && { degraded: true as const }) } as const]
         : []),

@@ -111,6 +111,7 @@ const OF_OPERATIONS: Readonly<
 const OF_TYPED_KEYS = {
   timeoutMs: CHECKED_WHERE_USED,
   signal: SIGNAL,
+  traceparent: TEXT,
   scope: SCOPE,
   r: CHECKED_WHERE_USED,
   w: CHECKED_WHERE_USED,
@@ -166,6 +167,7 @@ export const checkLeaseOptions = checkBy({
   ttlMs: number(100, 86_400_000),
   timeoutMs: number(0),
   signal: SIGNAL,
+  traceparent: TEXT,
 });
 export const checkSignOptions = checkBy({
   privateKey: TEXT_OR_BYTES,

@@ -11,7 +11,7 @@ export type OperationOptions = {
   /** W3C Trace Context of the parent span; the inspector's spans become part of its trace. */
   readonly traceparent?: string | undefined;
 };
-export type PublishOptions = Pick<OperationOptions, 'timeoutMs' | 'signal'>;
+export type PublishOptions = Pick<OperationOptions, 'timeoutMs' | 'signal' | 'traceparent'>;
 export type SubscribeOptions = PublishOptions & {
   /** The names are patterns, with `*`, `?` and `[a-z]` as in Redis. */
   readonly pattern?: boolean | undefined;
@@ -104,7 +104,10 @@ export type UpdateOptions = PutOptions &
      */
     readonly keepTtl?: boolean | undefined;
   };
-export type OperateOptions = Pick<PutOptions, 'timeoutMs' | 'signal' | 'scope' | 'w' | 'dw'> & {
+export type OperateOptions = Pick<
+  PutOptions,
+  'timeoutMs' | 'signal' | 'traceparent' | 'scope' | 'w' | 'dw'
+> & {
   /** Replicas that must answer first. If it is given, the operation never degrades. */
   readonly r?: number | undefined;
   /** `false`: the commands after one that failed run all the same. */
@@ -122,7 +125,7 @@ export type HandleOptions = Omit<OperateOptions, 'stopsAtError'> & {
   /** Each change starts `ttlMs` anew. */
   readonly renew?: boolean | undefined;
 };
-export type LeaseOptions = {
+export type LeaseOptions = Pick<OperationOptions, 'traceparent'> & {
   /** How long the lock outlasts a holder that has stopped renewing it, 100 ms to a day. */
   readonly ttlMs: number;
   /** How long to wait for another holder or for the nodes, ms; 0 tries once. Default: for ever. */

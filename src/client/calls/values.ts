@@ -1,16 +1,22 @@
 /** What a get returns: the siblings of a key, and the context that lets a put replace them. */
 import { sameBytes } from '../../core/base/bytes.ts';
 import { CoterieError } from '../../core/base/errors.ts';
+import type { Key } from '../../core/base/ids.ts';
 import type { KeyState } from '../../core/record/record.ts';
 import type { TypedContent, ValueReply } from '../../wire/client-messages.ts';
-import { json, text } from '../datatypes/codecs.ts';
+import { decoding, json, text } from '../datatypes/codecs.ts';
 import type { Codec } from '../datatypes/codecs.ts';
 import { seenIn } from '../datatypes/mergeable.ts';
 import type { Mergeable } from '../datatypes/mergeable.ts';
+import type { StandardSchema } from '../datatypes/schema.ts';
 import { textOfContext } from './inputs.ts';
 
 export const wrongType = (found: string, wanted: string): CoterieError =>
   new CoterieError('WRONG_TYPE', `this key holds a ${found}, not ${wanted}`, { found });
+
+/** Holds the key for errors. A private field could not be read through a proxy, such as Vue's. */
+const KEY = Symbol('key');
+export const keyOfRead = (read: Values): Key => Reflect.get(read, KEY) as Key;
 
 /** What R replicas know of a key: no value, one, or several concurrent siblings. */
 export class Values {
@@ -33,7 +39,11 @@ export class Values {
   /** Only from a get, of a value that expires: when, in ms since 1970. Of siblings, the last. */
   declare readonly expiresAtMs?: number;
 
-  constructor({ state, values, content, context, node, degraded, version, expiresAt }: ValueReply) {
+  constructor(
+    { state, values, content, context, node, degraded, version, expiresAt }: ValueReply,
+    key: Key,
+  ) {
+    Object.defineProperty(this, KEY, { value: key });
     this.state = state;
     this.values = values;
     if (content !== undefined) this.content = content;
@@ -64,8 +74,7 @@ export class Values {
 
   /** Like `bytes`, decoded. Throws CoterieError BAD_ARGUMENT if it is not UTF-8 as well. */
   text(): string | undefined {
-    const bytes = this.bytes();
-    return bytes && text.decode(bytes);
+    return this.bytes() && this.texts()[0];
   }
 
   /** Each sibling as text. Throws CoterieError BAD_ARGUMENT if one is not UTF-8. */
@@ -75,17 +84,17 @@ export class Values {
 
   /** All siblings merged, as a reader of `type` sees them; an empty face if there are none. */
   as<State, Face>(type: Mergeable<State, Face, never>): Face {
-    return seenIn(type, plainOf(this));
+    return decoding(keyOfRead(this), () => seenIn(type, plainOf(this)));
   }
 
   /** Each sibling decoded. Throws CoterieError BAD_ARGUMENT. */
   decoded<T>(codec: Codec<T>): readonly T[] {
-    return plainOf(this).map((value) => codec.decode(value));
+    return decoding(keyOfRead(this), () => plainOf(this).map((value) => codec.decode(value)));
   }
 
-  /** Each sibling parsed. Throws CoterieError BAD_ARGUMENT if one is not JSON. */
-  json<T = unknown>(): readonly T[] {
-    return this.decoded(json<T>());
+  /** Each sibling parsed. Throws CoterieError BAD_ARGUMENT if one is not JSON, or fails `schema`. */
+  json<T = unknown>(schema?: StandardSchema<T>): readonly T[] {
+    return this.decoded(json(schema));
   }
 }
 

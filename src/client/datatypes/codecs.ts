@@ -6,8 +6,12 @@
  */
 import { strictUtf8, utf8 } from '../../core/base/bytes.ts';
 import { CoterieError } from '../../core/base/errors.ts';
+import { showKey } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
 import { inThisRealm } from '../../core/base/realms.ts';
 import { decodeCbor, encodeCbor } from '../../wire/cbor.ts';
+import { checkSchema } from './schema.ts';
+import type { StandardSchema } from './schema.ts';
 
 /** Both throw on what they cannot convert; `decode` throws CoterieError BAD_ARGUMENT. */
 export type Codec<T> = {
@@ -26,16 +30,22 @@ export const text: Codec<string> = {
 
 /**
  * JSON as UTF-8, read without its byte order mark, if any. `undefined` and functions have no JSON:
- * encoding them throws TypeError.
+ * encoding them throws TypeError. A synchronous `schema` checks what is read and written, and changes
+ * neither: its defaults and transforms are not applied, and no field is stripped.
  */
-export const json = <T = unknown>(): Codec<T> => ({
+export const json = <T = unknown>(schema?: StandardSchema<T>): Codec<T> => ({
   encode: (value) => {
     const made = JSON.stringify(value) as string | undefined;
     if (made === undefined) throw new TypeError(`no JSON for ${typeof value}`);
+    checkSchema(schema, made, 'the value to write');
     return utf8.encode(made);
   },
-  decode: (value) =>
-    orRefuse('JSON', () => JSON.parse(strictUtf8.decode(value).replace(/^\uFEFF/, '')) as T),
+  decode: (value) => {
+    const stored = orRefuse('JSON', () => strictUtf8.decode(value).replace(/^\uFEFF/, ''));
+    const parsed = orRefuse('JSON', () => JSON.parse(stored) as T);
+    checkSchema(schema, stored, 'a stored value');
+    return parsed;
+  },
 });
 
 /**
@@ -60,7 +70,18 @@ export const cbor = <T = unknown>(): Codec<T> => ({
 const orRefuse = <T>(what: string, decode: () => T): T => {
   try {
     return decode();
+  } catch {
+    // The parser's own message would quote the value.
+    throw new CoterieError('BAD_ARGUMENT', `a stored value is not ${what}`);
+  }
+};
+
+/** Runs `decode`, and adds `key` to the details of a BAD_ARGUMENT that it throws. */
+export const decoding = <T>(key: Key, decode: () => T): T => {
+  try {
+    return decode();
   } catch (error) {
-    throw new CoterieError('BAD_ARGUMENT', `a stored value is not ${what}: ${String(error)}`);
+    if (!(error instanceof CoterieError && error.code === 'BAD_ARGUMENT')) throw error;
+    throw Object.assign(error, { details: { ...error.details, key: showKey(key) } });
   }
 };

@@ -9,6 +9,7 @@
  *
  * The kinds that need causality are in causal-types.ts.
  */
+import { CoterieError } from '../../core/base/errors.ts';
 import { badArgument, kindOf } from '../../wire/fields.ts';
 import { json } from './codecs.ts';
 import type { Codec } from './codecs.ts';
@@ -152,8 +153,10 @@ const extreme = (
 export const ownJson = <T>(bytes: Uint8Array, what: string, isOwn: (found: T) => boolean): T => {
   const found = json<T>().decode(bytes);
   if (isOwn(found)) return found;
+  const kind = ['number', 'boolean'].includes(typeof found) ? `a ${typeof found}` : kindOf(found);
   // An add-wins map is a map, too, and so is a counter.
-  throw badArgument('a stored value', `${what} as coterie writes it`, found);
+  const message = `a stored value: expected ${what} as coterie writes it, found ${kind}`;
+  throw new CoterieError('BAD_ARGUMENT', message);
 };
 
 /** JSON writes other numbers as null, which would be read as no value. */

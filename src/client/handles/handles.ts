@@ -18,7 +18,7 @@ import { checkNoLifetime } from '../calls/option-place.ts';
 import type { HandleOptions, OperateOptions, SiteReadOptions } from '../calls/options.ts';
 import { wrongType } from '../calls/values.ts';
 import type { Values } from '../calls/values.ts';
-import { text } from '../datatypes/codecs.ts';
+import { decoding, text } from '../datatypes/codecs.ts';
 import type { Codec } from '../datatypes/codecs.ts';
 import type { KeyAccess } from './key-access.ts';
 
@@ -63,7 +63,9 @@ export abstract class Handle<Whole, Item> {
   watch(options: SiteReadOptions = {}): AsyncGenerator<Whole, void, void> {
     const { r, timeoutMs, signal } = this.#options;
     const all = { r, timeoutMs, signal, ...options, lastWriteWins: true };
-    return this.#access.watch(this.#key, all, (state) => this.wholeOf(state));
+    return this.#access.watch(this.#key, all, (state) =>
+      decoding(this.#key, () => this.wholeOf(state)),
+    );
   }
 
   /** Deletes the key, whatever its type. Resolves to whether there was one. */
@@ -99,7 +101,8 @@ export abstract class Handle<Whole, Item> {
   }
 
   protected async readWith(command: CommandInput, type?: TypedContent['type']): Promise<Whole> {
-    return this.wholeOf({ values: [], content: contentOfResult(await this.ask(command), type) });
+    const content = contentOfResult(await this.ask(command), type);
+    return decoding(this.#key, () => this.wholeOf({ values: [], content }));
   }
 
   protected encoded(items: readonly Item[]): readonly Uint8Array[] {
@@ -107,13 +110,17 @@ export abstract class Handle<Whole, Item> {
   }
 
   protected decoded(result: Result): Item | undefined {
-    return result === null ? undefined : this.codec.decode(result as Uint8Array);
+    return result === null
+      ? undefined
+      : decoding(this.#key, () => this.codec.decode(result as Uint8Array));
   }
 
   /** The result of the first command. The others only trim or set the expiry, which cannot fail. */
-  async #run(commands: readonly CommandInput[], isRead = false): Promise<Result> {
-    const { results } = await this.#access.operate(this.#key, commands, this.#options, isRead);
-    return succeeded(results[0]!);
+  #run(commands: readonly CommandInput[], isRead = false): Promise<Result> {
+    return this.#access.traced(commands[0]![0].toUpperCase(), this.#key, async () => {
+      const { results } = await this.#access.operate(this.#key, commands, this.#options, isRead);
+      return succeeded(results[0]!);
+    });
   }
 }
 

@@ -3,8 +3,10 @@ import type { Key } from '../../core/base/ids.ts';
 import type { CommandInput, Operated } from '../calls/commands.ts';
 import type { OperateOptions, SiteReadOptions } from '../calls/options.ts';
 import type { Values } from '../calls/values.ts';
+import type { Traced } from '../transport/tracing.ts';
 
 export type KeyAccess = {
+  readonly traced: Traced;
   /** Applies the commands as one operation. `isRead` says that they change nothing. */
   operate(
     key: Key,

@@ -32,13 +32,13 @@ export type ClientEvent =
 const BACKLOG_MAX = 256;
 
 export class Events {
-  readonly #listeners = new Set<(event: ClientEvent) => void>();
+  readonly #listeners = new Map<unknown, (event: ClientEvent) => void>();
   #state: 'open' | 'closed' = 'open';
 
   emit(event: ClientEvent): void {
     if (this.#state === 'closed') return;
     if (event.type === 'closed') this.#state = 'closed';
-    for (const listener of this.#listeners) {
+    for (const listener of this.#listeners.values()) {
       try {
         listener(event);
       } catch (error) {
@@ -48,9 +48,9 @@ export class Events {
     }
   }
 
-  /** Calls `listener` with each event until the returned function is called. */
-  on(listener: (event: ClientEvent) => void): () => void {
-    this.#listeners.add(listener);
+  /** Calls `listener`, by way of `bound`, with each event until the returned function is called. */
+  on(listener: (event: ClientEvent) => void, bound = listener): () => void {
+    this.#listeners.set(listener, bound);
     return () => void this.#listeners.delete(listener);
   }
 

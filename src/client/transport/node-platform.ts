@@ -1,5 +1,6 @@
 /** What a client needs of Node. */
 import { nodeClock, nodeHeed, nodeMd5, nodeRandom, nodeSockets, nodeWarn } from './node-socket.ts';
+import { nodeTracing } from './node-tracing.ts';
 
 export const NODE_PLATFORM = {
   sockets: nodeSockets,
@@ -9,4 +10,5 @@ export const NODE_PLATFORM = {
   coordination: 'owner',
   heed: nodeHeed,
   warn: nodeWarn,
+  tracing: nodeTracing,
 } as const;

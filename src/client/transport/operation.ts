@@ -350,7 +350,8 @@ class Operation {
     const mayBeWritten = this.#unknown !== undefined || this.#isAwaited;
     const outcome = mayBeWritten ? 'unknown' : 'refused';
     this.#endTries('unwanted');
-    this.#fail(this.#withEarlier(new CoterieError('CANCELLED', message, { outcome })));
+    const error = new CoterieError('CANCELLED', message, { outcome }, this.#plan.signal?.reason);
+    this.#fail(this.#withEarlier(error));
   }
 
   /** `error`, with what earlier tries left open: the unknown outcome, and who acked. */
@@ -363,7 +364,7 @@ class Operation {
       outcome: 'unknown',
       ...(acks === undefined ? {} : { acks }),
     };
-    return new CoterieError(error.code, error.message, details);
+    return new CoterieError(error.code, error.message, details, error.cause);
   }
 
   #fail(error: CoterieError): void {

@@ -251,7 +251,7 @@ client('takes an option that is undefined for one that is not given', async () =
 
 client('says by a code that a value is no text, or no JSON', () => {
   const holding = (stored: Uint8Array): Values =>
-    new Values({ type: 'value', state: 'found', values: [stored], context: bytes('') });
+    new Values({ type: 'value', state: 'found', values: [stored], context: bytes('') }, 'k');
   const [binary, torn] = [holding(Uint8Array.of(0xff)), holding(bytes('{'))];
   const reads = [() => binary.text(), () => binary.texts(), () => binary.json(), () => torn.json()];
   for (const read of reads) {

@@ -2,6 +2,7 @@
 import * as assert from 'node:assert/strict';
 import * as cborX from 'cbor-x';
 import { cbor } from '../../../src/client/datatypes/codecs.ts';
+import { decodeCbor } from '../../../src/wire/cbor.ts';
 import { suite } from '../../suite.ts';
 
 const codec = suite('the cbor codec');
@@ -34,7 +35,8 @@ codec('refuses counts that the bytes cannot hold, alone or nested', () => {
     Buffer.from('ba00f42400', 'hex'),
     nested,
   ]) {
-    assert.throws(() => decode(bytes), { code: 'BAD_ARGUMENT', message: /Unexpected end/ });
+    assert.throws(() => decode(bytes), { code: 'BAD_ARGUMENT', message: /not CBOR/ });
+    assert.throws(() => decodeCbor(bytes), /Unexpected end/);
   }
 });
 
