@@ -69,6 +69,23 @@ manual('a page that has moved leaves a pointer', () => {
     assert.ok(read(old).includes(`(../docs/${page})`), old);
 });
 
+manual('each alert points to the entry of troubleshooting.md that names it', () => {
+  const page = 'src/docs/troubleshooting.md';
+  const [, ...rules] = read('src/ops/alerts.yaml').split('- alert: ');
+  const pointers = rules.map(
+    (rule) => `${rule.split('\n')[0]} ${/runbook: '(.*)'/.exec(rule)?.[1]}`,
+  );
+  const entries = read(page)
+    .split(/^## /m)
+    .flatMap((entry) => {
+      const anchor = entry.split('\n')[0].toLowerCase().replaceAll(' ', '-');
+      const alerts = /^Alerts?: (.*)/m.exec(entry)?.[1].match(/\w+/g) ?? [];
+      return alerts.map((alert) => `${alert} ${page}#${anchor}`);
+    });
+  assert.ok(rules.length > 30);
+  assert.deepEqual(pointers.toSorted(), entries.toSorted());
+});
+
 const methodsOf = ({ prototype }) =>
   Object.getOwnPropertyNames(prototype).filter((name) => name !== 'constructor');
 
