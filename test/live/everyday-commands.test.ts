@@ -168,6 +168,14 @@ commands('a token is removed by its name as the list shows it', async () => {
   await says(['token', 'remove', 'Zo\u00eb', '--file', file], 0, /^1 removed/);
 });
 
+commands('a scan that finds no key points to groups, where there can be any', async () => {
+  await db.set(['audit:7', 'a'], 'login');
+  await says('scan audit:', 0, '', /add --groups/);
+  await says('scan audit: --groups', 0, 'audit:7\n');
+  await says('scan none --groups', 0, '');
+  await says('scan audit: --db 1', 0, '');
+});
+
 commands('an empty token file is pointed out', async () => {
   const file = join(dataDir, 'token');
   writeFileSync(file, '\n');

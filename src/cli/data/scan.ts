@@ -100,5 +100,8 @@ const scan = async (client: Client, typed: readonly string[], flags: ScanFlags):
   } finally {
     progress.clear();
   }
-  if (isEmpty) notePatterns(typed);
+  if (!isEmpty) return;
+  notePatterns(typed);
+  // Only database 0 has groups. Finding out whether any matches would take a second pass.
+  if (groups !== true && !database) note('no key found; to list groups instead, add --groups');
 };
