@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createRequire } from 'node:module';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
@@ -109,23 +109,29 @@ packaging('what is packed is what a user runs or reads, and no more', async () =
   ];
   const paths = packed.files.map(({ path }) => path);
   const wanted =
-    /^(?:package\.json|LICENSE|README\.md|actors\/(?:README\.md|[\w-]+\.ts)|src\/examples\/.+|dist\/client\/(?:coterie\.js|[\w-]+\.(?:cjs|d\.cts))|dist\/(?:actors|src)\/.+\.(?:js|d\.ts|html|css|svg)|src\/ops\/[\w.-]+|src\/(?:wire\/PROTOCOL\.md|wire\/protocol\.cddl|core\/RULES\.md|inspector\/screens\/\w+\.png|node\/CONFIGURATION\.md|docs\/[\w/-]+\.md))$/;
+    /^(?:package\.json|LICENSE|(?:test\/sim\/)?README\.md|actors\/(?:README\.md|[\w-]+\.ts)|src\/examples\/.+|dist\/client\/(?:coterie\.js|[\w-]+\.(?:cjs|d\.cts))|dist\/(?:actors|src)\/.+\.(?:js|d\.ts|html|css|svg)|src\/ops\/[\w.-]+|src\/(?:wire\/PROTOCOL\.md|wire\/protocol\.cddl|core\/RULES\.md|inspector\/screens\/\w+\.png|node\/CONFIGURATION\.md|docs\/[\w/-]+\.md))$/;
   assert.deepEqual(
     paths.filter((path) => !wanted.test(path)),
     [],
   );
   assert.deepEqual(
     paths.filter((path) => /test|bench(?!marks\.md)|inspector\/build|\.map$/.test(path)),
-    [],
+    ['test/sim/README.md'],
   );
   const { bin, exports } = json('package.json');
   const named = JSON.stringify([bin, exports]).match(/dist\/[^"]+/g);
   for (const needed of ['dist/src/cli/main.js', ...named, ...scriptsIn('dist/src/bundle')]) {
     assert.ok(paths.includes(needed), `${needed} is missing`);
   }
-  for (const [, link] of readFileSync(join(ROOT, 'README.md'), 'utf8').matchAll(/\]\(([^)#]+)/g)) {
-    assert.ok(paths.includes(link), `the README links to ${link}`);
-  }
+  const deadLinks = paths
+    .filter((path) => path.endsWith('.md'))
+    .flatMap((page) =>
+      [...readFileSync(join(ROOT, page), 'utf8').matchAll(/\]\((?!https?:)([^)#]+)/g)]
+        .map(([, link]) => join(dirname(page), link))
+        .filter((target) => !paths.some((path) => path === target || path.startsWith(`${target}/`)))
+        .map((target) => `${page} links to ${target}`),
+    );
+  assert.deepEqual(deadLinks, []);
   const docs = readdirSync(join(ROOT, 'src/docs'), { recursive: true });
   for (const page of docs.filter((path) => path.endsWith('.md'))) {
     assert.ok(paths.includes(`src/docs/${page}`), `${page} is missing`);
