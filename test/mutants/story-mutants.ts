@@ -598,6 +598,12 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/clients/client-api/client-handler', 'stages.flushOperations();', ';']],
     story: ['test/sim/stage-stories', 'in the order in which they came'],
   },
+  // In seeds no loading outlasts so many writes.
+  {
+    name: 'a delete that is applied again after a long loading (L7)',
+    changes: [['src/node/requests/coordinator/large-deletes', 'failure = OVERTAKEN;', ';']],
+    story: ['test/sim/age-stories', 'if it looks late'],
+  },
   // A cancelled write has an unknown outcome, so seeds allow it to happen.
   {
     name: 'a waiting write that runs after its client has gone (A27)',

@@ -22,7 +22,7 @@ import { EPOCH_MS } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
 import { NO_LOG, REAPING, clusterOf, codeOf, until } from './cluster.ts';
 import { SHORT_TURNS, metered } from './metered.ts';
-import { KEY, typed } from './typed-cluster.ts';
+import { KEY, send, typed } from './typed-cluster.ts';
 
 const age = suite('clusters that restart often');
 
@@ -132,6 +132,49 @@ age(
     assert.equal(run(second, 'hlen'), NAMES.length);
   }),
 );
+
+for (const [looks, outcome] of [
+  ['often', 'applied'],
+  ['late', 'TIMEOUT'],
+]) {
+  age(
+    `a delete that another node has applied meanwhile spares later writes, if it looks ${looks}`,
+    loadingAhead(() => {
+      const { world, run, putOf, first, second } = holding(
+        oldHash(WRITERS, NAMES.length),
+        SHORT_TURNS,
+      );
+      const { turns } = world.hosts[first].node;
+      const held = [];
+      turns.run = (...args) => {
+        delete turns.run;
+        const later = (task) => held.push(task);
+        turns.later = later;
+        turns.run(...args);
+        const [loading] = held;
+        const { later: usual } = Object.getPrototypeOf(turns);
+        turns.later = (task) => (task === loading ? later(task) : usual.call(turns, task));
+      };
+      const request = putOf(first, '', { key: KEY, value: 'tombstone', timeoutMs: 60_000 });
+      const slow = send(world, first, request);
+      world.clock.advance(10);
+      const [from, to] = [world.hosts[second].name, world.hosts[first].name];
+      world.network.cut(from, to);
+      const other = send(world, second, { ...request, attempt: 2, timeoutMs: 3000 });
+      world.clock.advance(2500);
+      world.network.heal();
+      world.clock.advance(8000);
+      assert.deepEqual([codeOf(other.reply), slow.reply], ['applied', undefined]);
+      if (looks === 'often') held.pop()();
+      for (let count = 1; count <= 40; count++)
+        assert.equal(run(second, 'hincrby new 1', { w: 3 }), count);
+      delete turns.later;
+      held.pop()?.();
+      world.clock.advance(1000);
+      assert.deepEqual([run(second, 'hget new'), codeOf(slow.reply)], ['40', outcome]);
+    }),
+  );
+}
 
 age(
   'an expired old hash is loaded in slices, and then removed',

@@ -25,7 +25,6 @@ import { startRead } from '../../../core/quorum/read-tally.ts';
 import type { Degradable } from '../../../core/quorum/read-tally.ts';
 import { EMPTY_RECORD } from '../../../core/record/record.ts';
 import type { RecordOfKey } from '../../../core/record/record.ts';
-import { segmentBytesIn } from '../../../core/record/segment-list.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Trace } from '../../../ports/trace.ts';
 import type {
@@ -36,12 +35,9 @@ import type {
   Round,
 } from '../../../wire/peer-messages.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
-import type { NodeBasics } from '../../runtime/capability/capability.ts';
 import type { Config } from '../../runtime/config/config.ts';
 import type { Phases } from '../../runtime/ring/phases.ts';
 import type { RingView } from '../../runtime/ring/ring-view.ts';
-import { loadAhead, needsLoadAhead } from '../../storage/collections/load-ahead.ts';
-import type { LoadAheadDependencies } from '../../storage/collections/load-ahead.ts';
 import type { RecordStore } from '../../storage/store/record-store.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -56,6 +52,8 @@ import type {
 } from './batches.ts';
 import type { CoordinatorPorts } from './coordinator-ports.ts';
 import { Crowds } from './crowds.ts';
+import { loadForDelete } from './large-deletes.ts';
+import type { LargeDeleteDependencies } from './large-deletes.ts';
 import type { Nursery } from './nursery.ts';
 import { applierOfDelete } from './ordered-deletes.ts';
 import { defaultsOf, resolved, writeQuorums } from './prefix-defaults.ts';
@@ -67,13 +65,11 @@ import type {
   WriteTerms,
 } from './prefix-defaults.ts';
 import {
-  TOO_LATE,
   expiryRefusal,
   failed,
   overloaded,
   quorumRefusal,
   reachRefusal,
-  stateRefusal,
   valueRefusal,
 } from './refusals.ts';
 import { Throttle } from './throttle.ts';
@@ -88,8 +84,7 @@ export type OtherSites = {
   afterGet(get: GetCommand, deadline: Deadline, reply: HearGet): HearGet;
 };
 
-export type RouterParts = LoadAheadDependencies & {
-  readonly state: NodeBasics['state'];
+export type RouterParts = LargeDeleteDependencies & {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly trace: Trace;
@@ -320,36 +315,15 @@ export class Router {
 
   /** Coordinates a put here. The delete of a very large collection loads it first. */
   #begin(put: ResolvedPut, reply: HearPut): void {
-    const { nursery, state } = this.#parts;
-    const { key, value, deadline } = put;
-    const record = value === 'tombstone' ? this.#recordToLoad(key) : undefined;
-    if (record === undefined) return this.#beginLoaded(put, reply);
-    // A node that stops or leaves waits only for requests that have a coordinator.
-    const refusalNow = (): FailedReply | undefined =>
-      deadline.mayBegin ? stateRefusal(state()) : TOO_LATE;
-    loadAhead(
-      this.#parts,
-      { key, record, isWanted: () => refusalNow() === undefined },
-      (release) => {
-        const hear: HearPut = (answer) => {
-          release();
-          reply(answer);
-        };
-        const refusal = nursery.isFull ? overloaded(nursery.alive) : refusalNow();
-        if (refusal !== undefined) this.#refuse('put', key, refusal, hear);
-        else this.#beginLoaded(put, hear);
-      },
-    );
-  }
-
-  #recordToLoad(key: Key): RecordOfKey | undefined {
-    try {
-      const record = this.#parts.replica.read(key) ?? EMPTY_RECORD;
-      return needsLoadAhead(segmentBytesIn(record)) ? record : undefined;
-    } catch {
-      // The coordinator reads the row too, and answers if the disk fails.
-      return undefined;
-    }
+    if (put.value !== 'tombstone') return this.#beginLoaded(put, reply);
+    loadForDelete(this.#parts, put, (refusal, release) => {
+      const hear: HearPut = (answer) => {
+        release?.();
+        reply(answer);
+      };
+      if (refusal !== undefined) this.#refuse('put', put.key, refusal, hear);
+      else this.#beginLoaded(put, hear);
+    });
   }
 
   /** A put that depends on the present value reads it first. */

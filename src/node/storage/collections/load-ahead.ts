@@ -13,13 +13,13 @@ import type { SegmentStore } from './segment-store.ts';
 export type LoadAheadDependencies = {
   readonly store: { readonly segments: SegmentStore };
   readonly clocks: { nowMs(): number };
-  readonly turns: Pick<Turns, 'run'>;
+  readonly turns: Pick<Turns, 'run' | 'counts'>;
 };
 
 type Loading = {
   readonly key: Key;
   readonly record: RecordOfKey;
-  /** The loading ends early once this returns false. */
+  /** This is asked in each further turn. The loading ends early once it returns false. */
   readonly isWanted: () => boolean;
 };
 
@@ -37,8 +37,9 @@ export const loadAhead = (
   const release = store.segments.pin(key, record);
   function* slices(): Slices<void> {
     for (const steps of loadedCounters(store.segments.stateOf(key, record, clocks.nowMs()))) {
+      const turn = turns.counts.turns;
       yield steps;
-      if (!isWanted()) return;
+      if (turns.counts.turns !== turn && !isWanted()) return;
     }
   }
   // The delete meets any error again, and reports it.

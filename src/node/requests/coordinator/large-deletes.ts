@@ -1,0 +1,58 @@
+/**
+ * Loads a very large collection before its plain delete (RULES L7). That takes seconds, in which
+ * another node may apply the same delete, and later writes may make the record forget its put id.
+ */
+import { EMPTY_RECORD, knowsPut } from '../../../core/record/record.ts';
+import type { RecordOfKey } from '../../../core/record/record.ts';
+import { segmentBytesIn } from '../../../core/record/segment-list.ts';
+import type { FailedReply } from '../../../wire/peer-messages.ts';
+import type { NodeBasics } from '../../runtime/capability/capability.ts';
+import { loadAhead, needsLoadAhead } from '../../storage/collections/load-ahead.ts';
+import type { LoadAheadDependencies } from '../../storage/collections/load-ahead.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { Nursery } from './nursery.ts';
+import type { ResolvedPut } from './prefix-defaults.ts';
+import { TOO_LATE, failed, overloaded, stateRefusal } from './refusals.ts';
+
+export type LargeDeleteDependencies = LoadAheadDependencies & {
+  readonly state: NodeBasics['state'];
+  readonly replica: Replica;
+  readonly nursery: Nursery;
+};
+
+const OVERTAKEN = failed('TIMEOUT', 'the key changed too fast while it was loaded for its delete', {
+  outcome: 'unknown',
+});
+
+/** Calls `then` at once if there is little to load. `release` frees what was loaded. */
+export const loadForDelete = (
+  dependencies: LargeDeleteDependencies,
+  { key, putId, deadline }: ResolvedPut,
+  then: (failure?: FailedReply, release?: () => void) => void,
+): void => {
+  const { nursery, replica, state } = dependencies;
+  const read = (): RecordOfKey => {
+    try {
+      return replica.read(key) ?? EMPTY_RECORD;
+    } catch {
+      // The coordinator reads the row too, and answers if the disk fails.
+      return EMPTY_RECORD;
+    }
+  };
+  let record = read();
+  if (!needsLoadAhead(segmentBytesIn(record)) || knowsPut(record, putId)) return then();
+  let failure: FailedReply | undefined;
+  const isWanted = (): boolean => {
+    const { siblings } = record;
+    record = read();
+    // A node that stops or leaves waits only for requests that have a coordinator.
+    failure = deadline.mayBegin ? stateRefusal(state()) : TOO_LATE;
+    if (knowsPut(record, putId)) return false;
+    // A record forgets its oldest ids first. While it knows these, it would know the delete too.
+    if (!siblings.every((sibling) => knowsPut(record, sibling.putId))) failure = OVERTAKEN;
+    return failure === undefined;
+  };
+  loadAhead(dependencies, { key, record, isWanted }, (release) =>
+    then(failure ?? (nursery.isFull ? overloaded(nursery.alive) : undefined), release),
+  );
+};
