@@ -121,6 +121,18 @@ test('slow requests name their command, client and story, and top-keys counts gr
   assert.ok(requests > 55, requests);
 });
 
+test('a long list of slow requests ends with the largest, and has no pages of usage', async () => {
+  await using world = await started({ config: { slowRequestMs: 1 } });
+  const { db, run } = world;
+  await run('fault', 'slow-disk', '5');
+  await db.set('large', 'v'.repeat(500_000));
+  await db.setMany(Array.from({ length: 30 }, (_, at) => [`small${at}`, 'v']));
+  await run('usage');
+  const text = await run('slow');
+  assert.match(text, /the largest of these:\n.*\n.* large /);
+  assert.doesNotMatch(text, /backup/);
+});
+
 test('refused tokens are all counted, logged once, and never shown', async () => {
   await using world = await started();
   const { node, redis, lines } = world;

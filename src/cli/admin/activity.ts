@@ -63,22 +63,31 @@ const clientsText = (nodes: readonly OfNode<ClientsShown>[]): string => {
 };
 
 const slowText = (nodes: readonly OfNode<SlowShown>[], flags: Flags): string => {
-  const rows = answered(nodes)
-    .flatMap(({ node, requests }) => requests.map((slow) => ({ node, slow })))
-    .toSorted((a, b) => b.slow.atMs - a.slow.atMs)
-    .map(({ node, slow }) => [
-      node,
-      ageText(Math.max(0, Date.now() - slow.atMs)),
-      `${slow.ms} ms`,
-      slow.command,
-      slow.key ?? '-',
-      bytesText(slow.bytes),
-      slow.deadRows ? `${slow.outcome}, ${slow.deadRows} dead rows` : slow.outcome,
-      slow.client === undefined ? '-' : `${slow.client.address} ${slow.client.name}`,
-      slow.request ?? '-',
-    ]);
+  const all = answered(nodes).flatMap(({ node, requests }) =>
+    requests.map((slow) => ({ node, slow })),
+  );
   const head = ['NODE', 'AGO', 'TOOK', 'COMMAND', 'KEY', 'BYTES', 'OUTCOME', 'CLIENT', 'STORY'];
-  if (rows.length > 0) return tableText(head, rows) + silence(nodes);
+  const sortedBy = (field: 'atMs' | 'bytes', count?: number): string =>
+    tableText(
+      head,
+      all
+        .toSorted((a, b) => b.slow[field] - a.slow[field])
+        .slice(0, count)
+        .map(({ node, slow }) => [
+          node,
+          ageText(Math.max(0, Date.now() - slow.atMs)),
+          `${slow.ms} ms`,
+          slow.command,
+          slow.key ?? '-',
+          bytesText(slow.bytes),
+          slow.deadRows ? `${slow.outcome}, ${slow.deadRows} dead rows` : slow.outcome,
+          slow.client === undefined ? '-' : `${slow.client.address} ${slow.client.name}`,
+          slow.request ?? '-',
+        ]),
+    );
+  // One costly request makes many others slow.
+  const largest = all.length > 20 ? `\nthe largest of these:\n${sortedBy('bytes', 5)}` : '';
+  if (all.length > 0) return sortedBy('atMs') + largest + silence(nodes);
   const limitMs = Math.max(...answered(nodes).map(({ slowRequestMs }) => slowRequestMs));
   return nothing(`no slow requests; the setting slowRequestMs is ${limitMs}`, nodes, flags);
 };

@@ -84,7 +84,10 @@ export class RequestTimer {
     this.count(timing, ms - timing.answerMs);
     if (timing.slow === undefined && ms < config.slowRequestMs) return;
     const slow = timing.slow ?? this.#describe(timing, request, reply);
-    slowLog.add({ ...slow, ms, ...(timing.client && { client: timing.client.identity }) });
+    const entry = { ...slow, ms, ...(timing.client && { client: timing.client.identity }) };
+    // The pages of a backup are paced on purpose, and would push all else out.
+    if (request.type === 'admin' && request.command.startsWith('backup.')) slowLog.log(entry);
+    else slowLog.add(entry);
   }
 
   #answer(
