@@ -27,7 +27,9 @@ const SCAN_PAGES_MAX = 256;
 const SPARSE_PAGE_ROWS = 128;
 const PARTITIONS_AT_ONCE = 4;
 const TYPES_AT_ONCE = 32;
-const DELETES_AT_ONCE = 128;
+/** A small store gains little from 128, and on a starved host so many would begin too late. */
+const deletesAtOnce = (pageKeys: number): number =>
+  Math.min(128, 16 + PARTITIONS_AT_ONCE * pageKeys);
 /** A listed key takes so much in a reply besides its bytes, and twice as much in memory. */
 const LISTED_KEY_BYTES = 16;
 
@@ -86,9 +88,10 @@ const typesOf = async (
   running: Running,
 ): Promise<Result[]> => {
   const types = keys.map((): Result => null);
-  await TaskPool.run(TYPES_AT_ONCE, (pool) =>
+  await TaskPool.run((pool) =>
     pool.start(
       keys.length,
+      TYPES_AT_ONCE,
       async (at) => (types[at] = await onKey(connection, keys[at]!, 'type', running)),
     ),
   );
@@ -111,7 +114,7 @@ const walk = (
       after = page.next;
     } while (after !== undefined);
   };
-  return TaskPool.run(PARTITIONS_AT_ONCE, (pool) => pool.start(partitions, walkOne));
+  return TaskPool.run((pool) => pool.start(partitions, PARTITIONS_AT_ONCE, walkOne));
 };
 
 /** The names from the cursor `from` up to, but not including, the cursor `to`, which it chooses. */
@@ -214,11 +217,13 @@ const flush = async (
   checkFlushOptions(args);
   let hasBegun = false;
   try {
-    await TaskPool.run(DELETES_AT_ONCE, (deletes) =>
+    await TaskPool.run((deletes) =>
       walk(connection, { database }, (all) => {
         const keys = all.filter((key) => !connection.server.node.isStrong(key));
         hasBegun ||= keys.length > 0;
-        return deletes.start(keys.length, (at) => onKey(connection, keys[at]!, 'del', running));
+        return deletes.start(keys.length, deletesAtOnce(keys.length), (at) =>
+          onKey(connection, keys[at]!, 'del', running),
+        );
       }),
     );
     return OK;

@@ -1,26 +1,25 @@
 /** Runs asynchronous tasks, a bounded number at once. It begins no more after one has failed. */
 export class TaskPool {
-  readonly #atOnce: number;
   readonly #errors: unknown[] = [];
   readonly #waiting: (() => void)[] = [];
   #running = 0;
 
   /** Lets `fill` start tasks, and settles once all have ended, with the first error if any. */
-  static async run(atOnce: number, fill: (pool: TaskPool) => Promise<void>): Promise<void> {
-    const pool = new TaskPool(atOnce);
+  static async run(fill: (pool: TaskPool) => Promise<void>): Promise<void> {
+    const pool = new TaskPool();
     await fill(pool).catch((error: unknown) => pool.#errors.push(error));
     while (pool.#running > 0) await pool.#oneEnded();
     if (pool.#errors.length > 0) throw pool.#errors[0];
   }
 
-  private constructor(atOnce: number) {
-    this.#atOnce = atOnce;
-  }
-
-  /** Resolves once `task` has begun for each number below `count`. */
-  async start(count: number, task: (index: number) => Promise<unknown>): Promise<void> {
+  /** Begins `task` for each number below `count`, whenever the pool has fewer than `atOnce`. */
+  async start(
+    count: number,
+    atOnce: number,
+    task: (index: number) => Promise<unknown>,
+  ): Promise<void> {
     for (let index = 0; index < count; index++) {
-      while (this.#running >= this.#atOnce) await this.#oneEnded();
+      while (this.#running >= atOnce) await this.#oneEnded();
       if (this.#errors.length > 0) break;
       void this.#track(task(index));
     }
