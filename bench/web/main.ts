@@ -25,7 +25,7 @@ const SESSIONS = 200;
 const CALM_MS = 1100;
 
 const flags = wakefulCommand('npm run bench -- web')
-  .option('--seconds <count>', 'of each turn at a page', positiveInteger, 4)
+  .option('--seconds <count>', 'of each turn at a page', positiveInteger, 6)
   .option('--rounds <count>', 'turns that count; figures are their medians', positiveInteger, 3)
   .option('--warm <count>', 'turns before those', positiveInteger, 2)
   .option('--only <text>', 'the cases with this in their names')

@@ -309,7 +309,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   get #countedWaiter(): Origin | undefined {
     if (this.#flow.awaitsRoom && this.isIdle) return this.#origin;
     const { waiter } = this.#pipeline;
-    if (waiter === undefined || this.server.budget.isShort) return waiter;
+    if (waiter === undefined || this.server.budget.isShortOfRoom) return waiter;
     return this.#state === 'serving' && this.#flow.isReading ? undefined : waiter;
   }
 

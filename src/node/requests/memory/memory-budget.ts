@@ -150,6 +150,11 @@ export class MemoryBudget {
     return this.heldBytes >= SHORT_FROM * this.bytesMax;
   }
 
+  /** This differs from `isShort` only in seeds that grant room by a smaller total. */
+  get isShortOfRoom(): boolean {
+    return this.heldBytes >= SHORT_FROM * TOTAL_SCALE.value * this.bytesMax;
+  }
+
   /** Whether so little is held that a connection may take more than its share. */
   get isPlentiful(): boolean {
     return this.heldBytes < BORROW_UNTIL.value * this.bytesMax;
