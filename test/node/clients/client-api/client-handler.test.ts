@@ -34,7 +34,14 @@ const mortal: RecordOfKey = {
 const clientHandler = (parts) => {
   const capabilities = new CapabilitySet();
   const requestPart = anyRequest(
-    { ...parts, gate: { holds: () => false }, stages, ring: {}, features: { enabled: [] } },
+    {
+      ...parts,
+      line: { takes: () => false },
+      gate: { holds: () => false },
+      stages,
+      ring: {},
+      features: { enabled: [] },
+    },
     capabilities,
   );
   const status = { handle: (_, answer) => answer({ type: 'status-is' }) };
@@ -138,7 +145,13 @@ handlers('the wait for a cluster feature counts towards the timeout of a write',
   };
   const clock = { nowMs: () => nowMs, stalls: () => 0 };
   const { handle } = anyRequest(
-    { state: () => 'serving', stages, ring: {}, features: { enabled, whenEnabled } },
+    {
+      line: { takes: () => false },
+      state: () => 'serving',
+      stages,
+      ring: {},
+      features: { enabled, whenEnabled },
+    },
     { intercept: () => false, served: () => served },
   );
   for (const timeoutMs of [3000, 2100, 1000]) {
