@@ -28,8 +28,8 @@ const run = async (command, page, { clients = 1, deleted = DELETED } = {}) => {
     seen.pagesAtOnce = Math.max(seen.pagesAtOnce, pages);
     seen.deletesAtOnce = Math.max(seen.deletesAtOnce, open.length - pages);
     assert.deepEqual(clients === 1 ? client.heard() : [], [], 'no reply while work is open');
-    for (const { type, partition, reply } of open.splice(0))
-      reply(type === 'scan' ? page(partition) : deleted);
+    for (const { type, partition, after, reply } of open.splice(0))
+      reply(type === 'scan' ? page(partition, after) : deleted);
     await new Promise(setImmediate);
     time.advance(1);
   }
@@ -58,6 +58,19 @@ passes('SCAN takes its pages in order, and reads no more of them than it needs',
 passes('a large store is not read ahead, and has 128 deletes in flight', async () => {
   const { pagesAtOnce, deletesAtOnce, deletes } = await run('FLUSHDB', pageOf(70));
   assert.deepEqual([pagesAtOnce, deletesAtOnce, deletes], [4, 128, 256 * 70]);
+});
+
+passes('a small store has fewer deletes in flight', async () => {
+  const { deletesAtOnce, deletes } = await run('FLUSHDB', pageOf(4));
+  assert.deepEqual([deletesAtOnce, deletes], [32, 256 * 4]);
+});
+
+passes('one page that was cut short is continued, and does not end the reading ahead', async () => {
+  const { rounds, reply } = await run('DBSIZE', (partition, after) => ({
+    ...pageOf(1)(partition),
+    next: partition === 10 && after === undefined ? Uint8Array.of(10) : undefined,
+  }));
+  assert.deepEqual([rounds < 16, reply], [true, ':257']);
 });
 
 passes('passes at once share what may be read ahead', async () => {

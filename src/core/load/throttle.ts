@@ -1,8 +1,8 @@
 /**
  * How many requests may wait at a node at once. An overloaded process is late: its timers fire
  * after they were due. Then the room for waiting requests shrinks quickly; while timers are
- * punctual and the room is used, it grows step by step. Requests beyond it are refused at once, so
- * that those let in are answered about as fast as ever.
+ * punctual and the room is used, it grows step by step. Requests beyond it are queued or refused
+ * (RULES A27), so that those let in are answered about as fast as ever.
  *
  *   late, 900 of 1,000 waiting ─▶ 630 ─late▶ 441 ─▶ … ─in time, room used▶ 450 ─▶ …
  *

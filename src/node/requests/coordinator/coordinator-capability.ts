@@ -76,7 +76,7 @@ export const coordinator = (dependencies: Dependencies): Capability => {
         ),
         one(
           'coterie_requests_queued',
-          'Requests that have not begun, since that limit is reached.',
+          'Requests that are queued until the node has room to begin them.',
           dependencies.line.size,
         ),
         total(
