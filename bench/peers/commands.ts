@@ -11,6 +11,7 @@ import { sum } from '../support/numbers.ts';
 import { Probes } from '../support/probes.ts';
 import { cpuSoFar, residentMb } from '../support/processes.ts';
 import { settingNow } from '../support/table.ts';
+import { warmUntilLevel } from '../support/warm-up.ts';
 import { cpuWhenIdle } from './compare.ts';
 import { kvrocks } from './kvrocks.ts';
 import { findProgram, howToGet } from './system.ts';
@@ -118,11 +119,12 @@ const send = async (
 
 /** Warms a command up, and returns how many requests the servers answer in a second. */
 const warm = async (servers: Probed, command: Command, plan: CommandsPlan): Promise<number> => {
-  let [perSecond, leftSeconds] = [1000, plan.warmSeconds];
-  do {
-    const { requests, seconds } = await send(servers, command, perSecond * leftSeconds * 0.6, plan);
-    [perSecond, leftSeconds] = [requests / Math.max(seconds, 0.001), leftSeconds - seconds];
-  } while (leftSeconds > plan.warmSeconds / 2);
+  let perSecond = 1000;
+  await warmUntilLevel(async () => {
+    const { requests, seconds } = await send(servers, command, perSecond * plan.warmSeconds, plan);
+    perSecond = requests / Math.max(seconds, 0.001);
+    return perSecond;
+  });
   return perSecond;
 };
 

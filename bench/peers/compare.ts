@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { percentile, sum } from '../support/numbers.ts';
 import { cpuSoFar, stolenSeconds } from '../support/processes.ts';
+import { warmUntilLevel } from '../support/warm-up.ts';
 import { Worker } from '../support/worker.ts';
 import type { Case } from './cases.ts';
 import type { Played } from './closed-loop.ts';
@@ -12,7 +13,7 @@ export type Plan = Data & {
   readonly cases: readonly Case[];
   readonly inFlight: readonly number[];
   readonly rounds: number;
-  /** The length of one turn, and of each case's warm-up. */
+  /** The length of one turn, and of one turn of a warm-up. */
   readonly seconds: number;
   readonly warmSeconds: number;
 };
@@ -110,9 +111,13 @@ const measure = async (
   running: ReadonlyMap<System<unknown>, Running>,
   tell: (progress: string) => void,
 ): Promise<Omit<Comparison, 'versions'>> => {
-  tell('warming up');
   for (const each of plan.cases) {
-    await playTurn(running.get(each.system)!, each, WARM_IN_FLIGHT, plan.warmSeconds);
+    tell(`warming up: ${each.name}`);
+    const system = running.get(each.system)!;
+    await warmUntilLevel(async () => {
+      const turn = await playTurn(system, each, WARM_IN_FLIGHT, plan.warmSeconds);
+      return typeof turn === 'string' ? 0 : turn.inTime;
+    });
   }
   const all = plan.inFlight.flatMap((inFlight) =>
     plan.cases.map((of): Series => ({ of, inFlight, turns: [] })),

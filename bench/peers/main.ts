@@ -41,7 +41,12 @@ const options = wakefulCommand('npm run bench -- peers')
   )
   .option('--rounds <count>', 'turns of each case', positiveInteger, 4)
   .option('--seconds <seconds>', 'length of a turn', positiveNumber, 1.5)
-  .option('--warm <seconds>', 'warm-up of each case', positiveNumber, 3)
+  .option(
+    '--warm <seconds>',
+    'a turn of the warm-up, which lasts until the rate is level',
+    positiveNumber,
+    2,
+  )
   .option('--keys <count>', 'keys in each system', positiveInteger, 20_000)
   .option('--value-bytes <count>', 'size of a value', positiveInteger, 100)
   .option('--commands', 'Redis commands under valkey-benchmark instead, also beside Kvrocks')

@@ -2,6 +2,7 @@
 import { figure, markdownTable } from '../support/markdown.ts';
 import { median, percentile } from '../support/numbers.ts';
 import { cpuSoFar } from '../support/processes.ts';
+import { warmUntilLevel } from '../support/warm-up.ts';
 import { openLoop } from '../tail/open-loop.ts';
 import { closedLoop } from './closed-loop.ts';
 import { ratioOf } from './commands-report.ts';
@@ -69,7 +70,9 @@ export const compareSteady = async (
         const first = await play(writer, plan.perSecond, FIRST_SECONDS);
         columns[at] ??= { version: writer.servers.version, starts: [] };
         columns[at].starts.push({ first, warm: writer.warm });
-        await closedLoop(WARM_IN_FLIGHT, plan.warmSeconds, writer.set);
+        await warmUntilLevel(
+          async () => (await closedLoop(WARM_IN_FLIGHT, plan.warmSeconds, writer.set)).inTime,
+        );
         await cpuWhenIdle(writer.servers.pids);
       }
       for (let round = 0; round < plan.rounds; round++) {

@@ -15,6 +15,7 @@ import { figure, markdownTable } from '../support/markdown.ts';
 import { median, sum } from '../support/numbers.ts';
 import { reportFailure } from '../support/processes.ts';
 import { writeJson } from '../support/table.ts';
+import { warmUntilLevel } from '../support/warm-up.ts';
 import { BURSTS, PAGES, PASSES, SMALL_STORE_KEYS } from './cases.ts';
 import { Deployment, fill } from './deployment.ts';
 import type { Application } from './deployment.ts';
@@ -27,7 +28,12 @@ const CALM_MS = 1100;
 const flags = wakefulCommand('npm run bench -- web')
   .option('--seconds <count>', 'of each turn at a page', positiveInteger, 6)
   .option('--rounds <count>', 'turns that count; figures are their medians', positiveInteger, 3)
-  .option('--warm <count>', 'turns before those', positiveInteger, 2)
+  .option(
+    '--warm <seconds>',
+    'a turn of the warm-up, which lasts until the rate is level',
+    positiveInteger,
+    2,
+  )
   .option('--only <text>', 'the cases with this in their names')
   .option('--against <dir>', 'also measure this built checkout')
   .option('--json <file>', 'also write the results there')
@@ -41,13 +47,23 @@ const flags = wakefulCommand('npm run bench -- web')
     readonly json?: string;
   }>();
 
-type Turn = { readonly figures: readonly number[]; readonly failed: number };
-type Entrant = { readonly way: string; readonly play: () => Promise<Turn> };
+type Turn = {
+  readonly perSecond: number;
+  readonly figures: readonly number[];
+  readonly failed: number;
+};
+type Entrant = { readonly way: string; readonly play: (seconds: number) => Promise<Turn> };
 type Result = { readonly name: string; readonly way: string; readonly turns: Turn[] };
 
 const folder = temporaryFolder('web');
 const deployment = new Deployment(folder.path);
 const results: Result[] = [];
+
+const timedTurn = (ms: number, failed: number): Turn => ({
+  perSecond: 1000 / ms,
+  figures: [ms],
+  failed,
+});
 
 const logIn = async (url: string): Promise<string> => {
   const response = await fetch(`${url}/change`);
@@ -58,12 +74,12 @@ const logIn = async (url: string): Promise<string> => {
 
 const pageEntrants = ({ path }: (typeof PAGES)[number], { name, url }: Application): Entrant[] => {
   const cookies: string[] = [];
-  const play = async (): Promise<Turn> => {
+  const play = async (seconds: number): Promise<Turn> => {
     while (cookies.length < SESSIONS)
       cookies.push(...(await Promise.all(Array.from({ length: 20 }, () => logIn(url)))));
-    const { perSecond, p99Ms, failed } = await wrk(url + path, cookies, flags.seconds, folder.path);
+    const { perSecond, p99Ms, failed } = await wrk(url + path, cookies, seconds, folder.path);
     await sleep(p99Ms);
-    return { figures: [perSecond, p99Ms], failed };
+    return { perSecond, figures: [perSecond, p99Ms], failed };
   };
   return [{ way: name, play }];
 };
@@ -77,8 +93,8 @@ const burstEntrants = (
     play: async () => {
       await sleep(CALM_MS);
       return worker.ask({ type: 'burst', name: burst.name, clients }).then(
-        (ms) => ({ figures: [ms], failed: 0 }),
-        () => ({ figures: [Infinity], failed: 1 }),
+        (ms) => timedTurn(ms, 0),
+        () => timedTurn(Infinity, 1),
       );
     },
   }));
@@ -91,9 +107,9 @@ const passEntrants = ({ run }: (typeof PASSES)[number], { name, way }: Applicati
       await fill(way.url, SMALL_STORE_KEYS);
       const beganMs = performance.now();
       const found = await run(redis);
-      const figures = [performance.now() - beganMs];
+      const ms = performance.now() - beganMs;
       const isRight = found === 'OK' ? (await redis.dbsize()) === 0 : found === SMALL_STORE_KEYS;
-      return { figures, failed: Number(!isRight) };
+      return timedTurn(ms, Number(!isRight));
     } finally {
       redis.disconnect();
     }
@@ -122,14 +138,13 @@ const measure = async <Case extends { readonly name: string }>(
       entrantsOf(each, application),
     );
     const row = entrants.map(({ way }): Result => ({ name, way, turns: [] }));
-    for (let round = -flags.warm; round < flags.rounds; round++) {
-      console.error(
-        `${name}: ${round < 0 ? 'warming up' : `round ${round + 1} of ${flags.rounds}`}`,
-      );
-      for (const [at, { play }] of entrants.entries()) {
-        const turn = await play();
-        if (round >= 0) row[at]!.turns.push(turn);
-      }
+    console.error(`${name}: warming up`);
+    for (const { play } of entrants)
+      await warmUntilLevel(async () => (await play(flags.warm)).perSecond);
+    for (let round = 1; round <= flags.rounds; round++) {
+      console.error(`${name}: round ${round} of ${flags.rounds}`);
+      for (const [at, { play }] of entrants.entries())
+        row[at]!.turns.push(await play(flags.seconds));
     }
     rows.push(row);
   }
