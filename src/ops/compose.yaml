@@ -13,8 +13,9 @@
 #
 # With rootless Docker say --user 0, which is you there.
 #
-# After a change of tokens: docker compose up --detach --force-recreate. Containers keep the file that
-# was there when they were made, and `coterie token` puts a new one in its place.
+# After a change of tokens, run this for n1, n2 and n3 in turn:
+#   coterie status --wait 10m && docker compose up --detach --force-recreate n1
+# A container keeps the file that was there when it was made, and `coterie token` replaces that file.
 name: coterie
 
 x-node: &node

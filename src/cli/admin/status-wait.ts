@@ -160,10 +160,10 @@ const notesOn = (found: Verdict): string[] => {
     votesUnknown.length > 0 &&
       `the votes of ${votesUnknown.join(', ')} on strong keys were not checked: their release does not report them`,
     catchUpUnknown.length > 0 &&
-      `${mayBeBehind(catchUpUnknown)}: an earlier release does not report that`,
+      `${mayBeBehind(catchUpUnknown)}: 0.2.0 and earlier do not report that`,
     fullDisks.length > 0 && `${mayBeBehind(fullDisks)}: a full disk cannot catch up`,
     notCompared.length > 0 &&
-      `${notCompared.join(', ')} did not compare with other sites, whose writes may be missing: that needs an admin's token, and nodes of this release`,
+      `${notCompared.join(', ')} did not compare with other sites, whose writes may be missing: that needs an admin's token, and nodes of 0.4.0 or later`,
   ].filter((note) => note !== false);
 };
 
