@@ -1,8 +1,8 @@
-/** Warms a system up until its rate is level, however long its compiler and caches need. */
+/** Warms a system up until its rate is level. */
 
-/** A turn counts as progress if it beats the last one that did by this factor. */
+/** A turn sets a record only if its rate exceeds the last record by this factor. */
 const PROGRESS = 1.05;
-/** One turn without progress may only have met a garbage collection, or a busy host. */
+/** The rate is level after so many turns without a record. A single one may just be unlucky. */
 const LEVEL_TURNS = 3;
 const TURNS_MAX = 20;
 
