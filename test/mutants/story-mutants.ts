@@ -598,6 +598,19 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/clients/client-api/client-handler', 'stages.flushOperations();', ';']],
     story: ['test/sim/stage-stories', 'in the order in which they came'],
   },
+  // In seeds the deletes of typed keys have no context.
+  {
+    name: 'a late copy of a delete that removes later writes (T6)',
+    changes: [['src/core/datatypes/typed-writes', 'it.writtenAt <= untilMs', 'true']],
+    story: ['test/sim/late-delete-stories', 'spare the counter'],
+  },
+  {
+    name: 'a delete that spares what its context has seen (T6)',
+    changes: [
+      ['src/core/datatypes/late-deletes', 'Math.max(seenMs, writtenAt', 'Math.max(writtenAt'],
+    ],
+    story: ['test/sim/late-delete-stories', 'dated -60000 ms ahead'],
+  },
   // In seeds no loading outlasts so many writes.
   {
     name: 'a delete that is applied again after a long loading (L7)',

@@ -113,6 +113,7 @@ const LONG: readonly string[] = [
   'sim/group-stories',
   'sim/line-stories',
   'sim/heavy-requests',
+  'sim/late-delete-stories',
   'sim/late-write-stories',
   'sim/link-stories',
   'sim/merger',

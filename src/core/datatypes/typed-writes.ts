@@ -3,11 +3,12 @@ import { whole } from '../base/slices.ts';
 import type { PutId } from '../base/ids.ts';
 import { isDead } from '../record/reap.ts';
 import { expired, knowsPut, liveSiblings } from '../record/record.ts';
-import type { CausalContext, Mint, RecordOfKey, Sibling } from '../record/record.ts';
+import type { CausalContext, Mint, RecordLimits, RecordOfKey, Sibling } from '../record/record.ts';
 import type { Dot } from '../record/vector.ts';
 import { contentTypeOf, datatypeOf, expiryOf } from './content.ts';
 import { Draft } from './draft.ts';
 import type { Write } from './draft.ts';
+import { sparedAfterMs } from './late-deletes.ts';
 import { NO_LIMITS } from './limits.ts';
 import { typedStateOf } from './record-state.ts';
 import type { SegmentSource } from './segments/segment.ts';
@@ -82,15 +83,24 @@ export const putOverTyped = (
   record: RecordOfKey,
   context: CausalContext,
   mint: Mint,
-  minting: Omit<Minting, 'putId'>,
+  minting: Omit<Minting, 'putId'> & { readonly limits: RecordLimits },
   source: SegmentSource,
   recordState: () => State,
 ): PutOverTyped | undefined => {
   const { value, putId } = mint;
   if (knowsPut(record, putId)) return undefined;
-  // The state of the record may be merged already, and mostly is that of its typed siblings.
-  const isSame = record.siblings.every((it) => it.isTyped) && !isDead(record, minting.nowMs);
-  const state = isSame ? recordState() : typedStateOf(record, minting.nowMs, source);
+  const untilMs =
+    value === 'tombstone'
+      ? sparedAfterMs(record, context, mint.writtenAt, minting.limits)
+      : Infinity;
+  const siblings = record.siblings.filter(
+    (it) => it.isTyped && (it.writtenAt <= untilMs || isDeleted(it)),
+  );
+  // The state of the record may be merged already, and mostly is that of these siblings.
+  const isSame = siblings.length === record.siblings.length && !isDead(record, minting.nowMs);
+  const state = isSame
+    ? recordState()
+    : typedStateOf({ ...record, siblings }, minting.nowMs, source);
   if (value !== 'tombstone') {
     const type = contentTypeOf(recordState(), minting.nowMs);
     if (type !== 'none' && type !== 'string') return { type: 'wrong type', found: type };
@@ -104,7 +114,7 @@ export const putOverTyped = (
   if (value !== 'tombstone') draft.setString(value, mint.expiresAt ?? Infinity);
   else if (draft.expiresAt <= minting.nowMs) draft.removeExpired();
   else draft.clear();
-  const replaced = record.siblings.filter((it) => it.isTyped).map((it) => it.putId);
+  const replaced = siblings.map((it) => it.putId);
   return {
     type: 'typed',
     mint: { ...mint, ...typedValueOf(whole(draft.finish())) },

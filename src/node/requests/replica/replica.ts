@@ -292,7 +292,12 @@ export class Replica {
     const latestMs = mode === 'causal' ? Infinity : latestDate(clocks, nowMs, limits);
     const mint = { actor, putId, value, writtenAt, expiresAt, nowMs, mode, latestMs, isRetry };
     const source = hasTyped(record) ? store.segments.sourceOf(put.key) : undefined;
-    const minting = source && { nowMs: clocks.nowMs(), next, last: this.#ownMe(me) };
+    const minting = source && {
+      nowMs: clocks.nowMs(),
+      next,
+      last: this.#ownMe(me),
+      limits: limits.record,
+    };
     const typed =
       minting &&
       orMissing(() =>
