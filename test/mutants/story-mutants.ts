@@ -605,6 +605,11 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     story: ['test/sim/late-delete-stories', 'spare the counter'],
   },
   {
+    name: 'a late copy of a delete that makes its key look older (T6)',
+    changes: [['src/core/datatypes/typed-writes', '...dated,', '']],
+    story: ['test/sim/late-delete-stories', 'of a later delete too'],
+  },
+  {
     name: 'a delete that spares what its context has seen (T6)',
     changes: [
       ['src/core/datatypes/late-deletes', 'Math.max(seenMs, writtenAt', 'Math.max(writtenAt'],

@@ -57,6 +57,21 @@ stories('a late copy spares a key that did not exist at the delete, and its expi
   assert.ok(run(first, 'ttl') > 90);
 });
 
+stories('a key that one late copy has spared is spared by that of a later delete too', () => {
+  const { run, first, read, deleteOf, apply, write } = busyKey();
+  const requests = [1, 2].map(() => {
+    run(first, 'incr');
+    const request = deleteOf([read()]);
+    apply(request);
+    return request;
+  });
+  write(() => 'incr');
+  for (const [index, request] of requests.entries()) {
+    apply(request);
+    assert.equal(run(first, 'incr'), MANY + 1 + index);
+  }
+});
+
 for (const aheadMs of [0, -60_000, 60_000]) {
   stories(`a delete that many writes overtake removes its key, dated ${aheadMs} ms ahead`, () => {
     const { run, first, read, deleteOf, apply, write } = busyKey();

@@ -18,7 +18,7 @@ export const sparedAfterMs = (
   limits: RecordLimits,
 ): number => {
   const { vector, seen, shown } = context;
-  // The context of a key's first put does not tell when that put was written.
+  // The context of a blind put does not tell when that put was written.
   if (context === BLIND || (vector.length === 0 && shown.length > 0)) return Infinity;
   const seenMs = Math.max(latestSeen(seen), ...vector.map(({ time }) => time));
   // A5: no copy's dot is earlier than this, whatever the clocks say.

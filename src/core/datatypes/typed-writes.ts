@@ -115,9 +115,12 @@ export const putOverTyped = (
   else if (draft.expiresAt <= minting.nowMs) draft.removeExpired();
   else draft.clear();
   const replaced = siblings.map((it) => it.putId);
+  // With the delete's own date the key would look older, and the next late copy would remove it.
+  const spared = record.siblings.find((it) => it.isTyped && !siblings.includes(it));
+  const dated = spared && { writtenAt: spared.writtenAt, isRetry: true };
   return {
     type: 'typed',
-    mint: { ...mint, ...typedValueOf(whole(draft.finish())) },
+    mint: { ...mint, ...dated, ...typedValueOf(whole(draft.finish())) },
     context: { ...context, shown: [...new Set([...context.shown, ...replaced])] },
   };
 };
