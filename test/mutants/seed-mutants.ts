@@ -694,7 +694,8 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     name: 'a round that removes an expired key after R answers (T1)',
     changes: [['src/node/features/operations/round', 'open.holdsExpired &&', 'false &&']],
     invariant: 'renewals in reach are heard',
-    options: STALE_OWNERS,
+    // R owners must miss the renewal while another holds it, which is rare among three.
+    options: { ...STALE_OWNERS, nodes: 6, n: 5 },
     needs: withLongLifetimes,
   },
   {
