@@ -394,6 +394,8 @@ inspector('a long key hides nothing, and the chosen step is in sight', async () 
   while ((await row.count()) === 0) await client.put(long, 'x');
   await row.click();
   await page.waitForSelector('[data-panel=story] .step:has-text("coordinator done")');
+  // Later rows may have pushed this one down, and the click has then scrolled the list.
+  await page.evaluate(`document.querySelector('[data-panel=requests] .scroll').scrollTop = 0`);
   const staysInside = `[
     ['[data-panel=requests] td.number', '[data-panel=requests]'],
     ['[data-panel=story] h2 code', '[data-panel=story]'],
