@@ -14,11 +14,11 @@ const busyKey = () => {
   const { ask, run, putOf, first } = made;
   const read = () =>
     ask(first, { type: 'get', key: KEY, typed: true, strict: false, timeoutMs: 3000 }, 50).context;
-  const deleteOf = (contexts, more = {}) =>
-    putOf(first, '', { value: 'tombstone', contexts, ...more });
+  const deleteOf = (contexts) => putOf(first, '', { value: 'tombstone', contexts });
   const apply = (request, at = first) => assert.equal(codeOf(ask(at, request, 200)), 'applied');
   const write = (lineOf, count = MANY) => {
-    for (let index = 0; index < count; index++) run(first, lineOf(index), {}, 100);
+    for (let index = 0; index < count; index++)
+      assert.match(`${run(first, lineOf(index), {}, 100)}`, /^(\d+|OK)$/);
   };
   return { ...made, read, deleteOf, apply, write };
 };
@@ -70,6 +70,34 @@ stories('a key that one late copy has spared is spared by that of a later delete
     apply(request);
     assert.equal(run(first, 'incr'), MANY + 1 + index);
   }
+});
+
+stories('a late copy spares the new key although its client is 900 ms ahead', () => {
+  const { run, first, read, deleteOf, apply, write } = busyKey();
+  run(first, 'incr');
+  const request = deleteOf([read()]);
+  request.writtenAt += 900;
+  apply(request);
+  write(() => 'incr');
+  apply(request);
+  assert.equal(run(first, 'incr'), MANY + 1);
+});
+
+stories('a late copy removes a sibling of the old key, and spares that of the new one', () => {
+  const { world, run, first, second, read, deleteOf, apply, write } = busyKey();
+  run(first, 'sadd old');
+  const heal = world.cutOff([world.hosts[second]]);
+  world.clock.advance(10_000);
+  assert.equal(run(second, 'sadd unseen', { w: 1 }, 3000), 1);
+  const request = deleteOf([read()]);
+  apply(request);
+  write((index) => `sadd m${index}`);
+  heal();
+  world.clock.advance(20_000);
+  assert.equal(run(first, 'scard', { r: 3 }), MANY + 1);
+  assert.equal(world.hosts[first].node.recordOf(KEY).siblings.length, 2);
+  apply(request);
+  assert.deepEqual([run(second, 'scard', { r: 3 }), run(second, 'sismember unseen')], [MANY, 0]);
 });
 
 for (const aheadMs of [0, -60_000, 60_000]) {
