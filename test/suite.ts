@@ -36,7 +36,16 @@ const printable = (error: unknown): unknown => {
   return Object.assign(new Error(`${code}: ${message} ${inspect(details)}`), { stack });
 };
 
-export const suite = <T = Context>(name: string): Test<T> => {
+type Add<T> = (claim: string, body: Callback<T>) => void;
+
+/** Each method returns a function that adds a test, or counts it as skipped and prints the reason. */
+type Skips<T> = {
+  skipIf(isSkipped: boolean, reason: string): Add<T>;
+  onLinux(reason: string): Add<T>;
+  onUnix(reason: string): Add<T>;
+};
+
+export const suite = <T = Context>(name: string): Test<T> & Skips<T> => {
   const tests = suiteOfUvu<T>(name);
   const add = (claim: string, body: Callback<T>): void => {
     if (!claim.includes(ONLY)) return;
@@ -61,5 +70,16 @@ export const suite = <T = Context>(name: string): Test<T> => {
         throw error;
       }
     });
-  return Object.assign(add, tests, { before: Object.assign(before, tests.before) });
+  const skips: Skips<T> = {
+    skipIf: (isSkipped, reason) => (claim, body) => {
+      if (!isSkipped) return add(claim, body);
+      if (!claim.includes(ONLY)) return;
+      tests.skip(claim, body);
+      // The runner collects these lines.
+      process.stdout.write(`SKIP ${name}: ${claim} (${reason})\n`);
+    },
+    onLinux: (reason) => skips.skipIf(process.platform !== 'linux', reason),
+    onUnix: (reason) => skips.skipIf(process.platform === 'win32', reason),
+  };
+  return Object.assign(add, tests, skips, { before: Object.assign(before, tests.before) });
 };

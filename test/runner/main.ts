@@ -1,6 +1,6 @@
 /**
  * Runs test files side by side, one process each. It prints each file as it ends, then where the
- * time went, the failures in full, and the totals, which `.ci/run` reads.
+ * time went, the skipped tests, the failures in full, and the totals, which `.ci/run` reads.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
@@ -119,6 +119,8 @@ await Promise.all(Array.from({ length: Math.min(options.jobs, names.length) }, w
 clearInterval(reminder);
 
 if (names.length > 1) console.log(`\n${timesOf(seconds)}`);
+const skips = [...results.values()].flatMap(({ output }) => output.match(/^SKIP .*/gm) ?? []);
+if (skips.length > 0) console.log(`\n${skips.join('\n')}`);
 for (const [name, { problem, output }] of results) {
   if (problem !== undefined) console.log(`\n-- ${name}: ${problem}\n${output.trimEnd()}`);
 }

@@ -41,6 +41,19 @@ runner('runs the files that the group and the filters select, and adds them up',
   assert.equal(status, 0);
 });
 
+runner('counts skipped tests, and prints their reasons', () => {
+  const { status, stdout } = run({
+    skips: `import { suite } from '${import.meta.resolve('../suite.js')}';
+      const some = suite('some');
+      some.skipIf(true, 'the reason')('one', () => { throw new Error(); });
+      some.skipIf(false, 'no reason')('two', () => {});
+      some.run();`,
+  });
+  assert.deepEqual(stdout.match(/^SKIP .*/gm), ['SKIP some: one (the reason)']);
+  assert.match(stdout, /Total: +1\s+Passed: +1\s+Failed: +0\s+Skipped: +1\s/);
+  assert.equal(status, 0);
+});
+
 runner('fails when nothing is selected, and names the group that has a match', () => {
   const { status, stderr } = run({ 'browser/one': PASSES }, 'test/browser/one.test.ts');
   assert.match(stderr, /no test file matches.*--group browser/);
@@ -58,7 +71,8 @@ runner('fails for a failed test, a failed hook, a file without tests and one tha
   assert.match(stdout, /-- fails: 1 of 3 tests failed\n[^]*"three"\s+the reason/);
   assert.match(stdout, /-- hook: 2 of 2 tests failed/);
   assert.match(stdout, /-- empty: ran no test/);
-  assert.match(stdout, /-- dies: ended with SIGKILL/);
+  const death = process.platform === 'win32' ? 'exit code 1' : 'SIGKILL';
+  assert.match(stdout, new RegExp(`-- dies: ended with ${death}`));
   assert.match(stdout, /-- late: ended with exit code 7/);
   assert.match(stdout, /Total: +10\s+Passed: +4\s+Failed: +6\s/);
   assert.equal(status, 1);
