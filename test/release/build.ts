@@ -16,6 +16,7 @@ export const RELEASES = [
   'd244c345',
   'd36b020d',
   'bc2ebc67',
+  '4c79d143',
 ];
 
 export const releasesFrom = (first) => RELEASES.slice(RELEASES.indexOf(first));
