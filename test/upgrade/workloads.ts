@@ -15,9 +15,15 @@ const STEP_MS_MIN = 750;
 const padded = (count) => `${count}`.padStart(6, '0');
 const upTo = (steps) => Array.from({ length: steps }, (_, at) => padded(at + 1));
 
-/** A node of 515f42c3 neither hands its keys over nor hears of a stop, so a change may end as unknown. */
-const unlessLost = (error) => {
-  if (error.code !== 'CONNECTION_LOST' || error.outcome !== 'unknown') throw error;
+/**
+ * A node of this release neither hands its keys over nor hears of a stop, so a change may end as
+ * unknown. With any other, a graceful restart must fail no change.
+ */
+const WITHOUT_HANDOVER = '515f42c3';
+
+const unlessLostBy = (release) => (error) => {
+  const isLost = error.code === 'CONNECTION_LOST' && error.outcome === 'unknown';
+  if (!isLost || release !== WITHOUT_HANDOVER) throw error;
 };
 
 /**
@@ -72,10 +78,10 @@ const rows = (db, name) => {
   };
 };
 
-const members = (db, key) => ({
+const members = (db, key, release) => ({
   step: async (count) => {
     const add = () => db.setOf(key).add(padded(count));
-    if ((await add().catch(unlessLost)) === undefined) await add();
+    if ((await add().catch(unlessLostBy(release))) === undefined) await add();
   },
   check: async (reader, steps) =>
     assert.deepEqual((await reader.setOf(key).read()).toSorted(), upTo(steps)),
@@ -99,21 +105,22 @@ const lockedValue = (db, key) => {
   };
 };
 
-export const clientWorkloads = (db, name) => [
+/** `release` is the commit of the cluster's old nodes. */
+export const clientWorkloads = (db, name, release) => [
   rows(db, `${name}:rows`),
-  members(db, `${name}:set`),
+  members(db, `${name}:set`, release),
   lockedValue(db, `${STRONG}${name}:value`),
-  counterOf(name, () => db.increment(name, 1).catch(unlessLost)),
+  counterOf(name, () => db.increment(name, 1).catch(unlessLostBy(release))),
   counterOf(STRONG + name, () => unlessForgotten(db.increment(STRONG + name, 1))),
   counterOf(
     `${name}:map`,
-    () => db.mapOf(`${name}:map`).increment('field', 1).catch(unlessLost),
+    () => db.mapOf(`${name}:map`).increment('field', 1).catch(unlessLostBy(release)),
     (reader) => reader.mapOf(`${name}:map`).get('field'),
   ),
 ];
 
 /** `urlOf(count)` picks the node of a step, as a load balancer would. */
-export const redisWorkloads = (urlOf) =>
+export const redisWorkloads = (urlOf, release) =>
   [
     ['INCR', 'redis'],
     ['EVAL', "return redis.call('incr', KEYS[1])", 1, `${STRONG}redis`],
@@ -121,7 +128,7 @@ export const redisWorkloads = (urlOf) =>
     counterOf(words.at(-1), async (count) => {
       using redis = respClient(urlOf(count));
       const reply = await redis.call(words);
-      assert.match(reply, /^(:|-UNKNOWN)/);
+      assert.match(reply, release === WITHOUT_HANDOVER ? /^(:|-UNKNOWN)/ : /^:/);
       return reply.startsWith(':') ? Number(reply.slice(1)) : undefined;
     }),
   );
