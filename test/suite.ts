@@ -17,7 +17,7 @@ fc.configureGlobal({ defaultSizeToMaxWhenMaxSpecified: true });
 /** Only the tests whose name contains this are run. */
 const ONLY = process.env['TEST_ONLY'] ?? '';
 
-const unfinished = new Set<string>();
+export const unfinished = new Set<string>();
 
 process.on('exit', () => {
   const [first] = unfinished;

@@ -203,6 +203,9 @@ const FULL_BUILD: readonly string[] = [
 export const needsFullBuild = (name: string): boolean =>
   FULL_BUILD.some((path) => name.startsWith(path));
 
+/** Story files use only the simulator, so several can run in one process. */
+export const isStory = (name: string): boolean => /^sim\/.*stories$/.test(name);
+
 export const groupOf = (name: string): string =>
   Object.keys(GROUPS).find((group) => GROUPS[group]!.paths.some((path) => name.startsWith(path)))!;
 

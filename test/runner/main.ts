@@ -1,6 +1,7 @@
 /**
- * Runs test files side by side, one process each. It prints each file as it ends, then where the
- * time went, the skipped tests, the failures in full, and the totals, which `.ci/run` reads.
+ * Runs test files side by side: stories in batches, and the others in a process each. It prints
+ * each file as it ends, then where the time went, the skipped tests, the failures in full, and the
+ * totals, which `.ci/run` reads.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
@@ -8,10 +9,10 @@ import { availableParallelism, tmpdir } from 'node:os';
 import { join, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { GROUPS, groupOf, inStartingOrder, needsFullBuild } from './groups.ts';
+import { GROUPS, groupOf, inStartingOrder, isStory, needsFullBuild } from './groups.ts';
 import { settingsFor } from './node-settings.ts';
-import { runFile } from './run-file.ts';
-import type { FileResult } from './run-file.ts';
+import { runFiles } from './run-file.ts';
+import type { FileResult, TestFile } from './run-file.ts';
 import { FULL_ONLY, IS_GATE } from './tiers.ts';
 import { timesOf } from './times.ts';
 
@@ -32,6 +33,7 @@ const command: Command = new Command('npm test --')
   )
   // Many tests mostly wait, so one process for each core would leave the cores idle.
   .option('--jobs <count>', 'files at once', positiveInteger, availableParallelism() + 1)
+  .option('--batch <count>', 'most story files in one process', positiveInteger, 10)
   .option('--timeout <seconds>', 'time limit of a file (default: by group)', positiveInteger)
   .option('--dir <path>', 'where the compiled tests are (default: dist/test)')
   .option('--verbose', 'show the output of files that pass, too')
@@ -87,12 +89,7 @@ const reminder = setInterval(
   QUIET_MS_MAX,
 );
 
-const runAndPrint = async (name: string): Promise<void> => {
-  const startMs = performance.now();
-  running.add(name);
-  const group = GROUPS[groupOf(name)]!;
-  const secondsMax = options.timeout ?? group.fileSecondsMax;
-  const result = await runFile(join(dir, name + SUFFIX), secondsMax, settingsFor(group));
+const print = (name: string, startMs: number, result: FileResult): void => {
   running.delete(name);
   results.set(name, result);
   seconds.set(name, Number(secondsSince(startMs)));
@@ -109,11 +106,35 @@ const runAndPrint = async (name: string): Promise<void> => {
   if (options.verbose && problem === undefined) console.log(output);
 };
 
+const queue = [...names];
+
+const runNextProcess = (): Promise<void> => {
+  const batch: string[] = [];
+  const take = (name: string): TestFile => {
+    const startMs = performance.now();
+    const note = batch.length === 0 ? '' : `Earlier in its process: ${batch.join(' ')}\n`;
+    queue.splice(queue.indexOf(name), 1);
+    batch.push(name);
+    running.add(name);
+    return {
+      path: join(dir, name + SUFFIX),
+      secondsMax: options.timeout ?? GROUPS[groupOf(name)]!.fileSecondsMax,
+      report: (result) => print(name, startMs, { ...result, output: note + result.output }),
+    };
+  };
+  const nextStory = (): TestFile | undefined => {
+    const name = queue.find(isStory);
+    return name === undefined || batch.length === options.batch ? undefined : take(name);
+  };
+  const first = queue[0]!;
+  const settings = settingsFor(GROUPS[groupOf(first)]!);
+  return runFiles(take(first), settings, isStory(first) ? nextStory : undefined);
+};
+
 const startMs = performance.now();
 console.log(`Running ${names.length} test files, up to ${options.jobs} at once`);
-const queue = names.values();
 const work = async (): Promise<void> => {
-  for (const name of queue) await runAndPrint(name);
+  while (queue.length > 0) await runNextProcess();
 };
 await Promise.all(Array.from({ length: Math.min(options.jobs, names.length) }, work));
 clearInterval(reminder);

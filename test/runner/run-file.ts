@@ -1,4 +1,4 @@
-/** Runs one test file with uvu, in a process of its own, and judges how it ended. */
+/** Runs a test file with uvu, or a batch of them in one process, and judges how each ended. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { basename, dirname } from 'node:path';
@@ -7,6 +7,10 @@ import { stripVTControlCharacters } from 'node:util';
 import type { NodeSettings } from './node-settings.ts';
 
 const UVU = fileURLToPath(new URL('../bin.js', import.meta.resolve('uvu')));
+const BATCH_PROCESS = fileURLToPath(new URL('batch-process.js', import.meta.url));
+
+/** A batch writes this to both streams after a file, so that no output goes to the wrong file. */
+const READY = '[ready for another test file]';
 
 /** After SIGTERM, a suite has this long to say which of its tests hangs. */
 const GRACE_MS = 2000;
@@ -46,31 +50,61 @@ const judge = (output: string, badEnd: string | undefined): FileResult => {
   return { passed, failed, skipped, problem, output };
 };
 
-export const runFile = async (
-  path: string,
-  secondsMax: number,
+export type TestFile = {
+  readonly path: string;
+  readonly secondsMax: number;
+  report(result: FileResult): void;
+};
+
+/**
+ * Runs `first` in a new process. With `next`, that process continues with the files that `next`
+ * returns, until one fails. Each file has its own time limit, output and result.
+ */
+export const runFiles = async (
+  first: TestFile,
   { flags, env }: NodeSettings,
-): Promise<FileResult> => {
-  const pattern = `^${basename(path).replaceAll(/\W/g, '\\$&')}$`;
-  const child = spawn(process.execPath, [...flags, UVU, dirname(path), pattern], {
+  next?: () => TestFile | undefined,
+): Promise<void> => {
+  const pattern = `^${basename(first.path).replaceAll(/\W/g, '\\$&')}$`;
+  const args = next ? [BATCH_PROCESS, READY] : [UVU, dirname(first.path), pattern];
+  const child = spawn(process.execPath, [...flags, ...args], {
     env,
-    stdio: ['ignore', 'pipe', 'pipe'],
+    stdio: ['ignore', 'pipe', 'pipe', ...(next ? ['ipc'] : [])],
     detached: process.platform !== 'win32',
   });
-  let output = '';
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.setEncoding('utf8').on('data', (text: string) => (output += text));
-  }
   await once(child, 'spawn');
   const pid = child.pid!;
   runningPids.add(pid);
 
+  let current = first;
+  let output = '';
   let badEnd: string | undefined;
-  let timer = setTimeout(() => {
-    badEnd = `did not end within ${secondsMax} s`;
-    child.kill('SIGTERM');
-    timer = setTimeout(() => signalGroup(pid, 'SIGKILL'), GRACE_MS);
-  }, secondsMax * 1000);
+  let timer: NodeJS.Timeout | undefined;
+  const result = (): FileResult => judge(stripVTControlCharacters(output), badEnd);
+  // Sending fails only if the process has died, which its exit reports.
+  const send = (file?: string): void => void child.send?.({ file }, () => undefined);
+  const begin = (file: TestFile): void => {
+    [current, output] = [file, ''];
+    clearTimeout(timer);
+    timer = setTimeout(() => {
+      badEnd = `did not end within ${file.secondsMax} s`;
+      child.kill('SIGTERM');
+      timer = setTimeout(() => signalGroup(pid, 'SIGKILL'), GRACE_MS);
+    }, file.secondsMax * 1000);
+    send(file.path);
+  };
+  const collect = (text: string): void => {
+    output += text;
+    if (next === undefined || output.indexOf(READY) === output.lastIndexOf(READY)) return;
+    output = output.replaceAll(READY, '');
+    const following = result().problem === undefined ? next() : undefined;
+    if (following === undefined) return send();
+    current.report(result());
+    begin(following);
+  };
+  begin(first);
+  for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', collect);
+
   const closed = once(child, 'close');
   const [code, signal] = await once(child, 'exit');
   clearTimeout(timer);
@@ -85,5 +119,5 @@ export const runFile = async (
   }, GRACE_MS);
   await closed;
   clearTimeout(timer);
-  return judge(stripVTControlCharacters(output), badEnd);
+  current.report(result());
 };

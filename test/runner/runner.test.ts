@@ -85,6 +85,68 @@ runner('ends a file that hangs, even one that ignores SIGTERM', () => {
   assert.equal(status, 1);
 });
 
+const PRINTS_PID = "test('one', () => console.error(`pid ${process.pid}`));";
+
+runner('story files share a process, up to the size of a batch', () => {
+  const names = ['sim/a-stories', 'sim/b-stories', 'sim/c-stories', 'sim/other'];
+  const files = Object.fromEntries(names.map((name) => [name, PRINTS_PID]));
+  const { status, stdout } = run(files, '--jobs=1', '--batch=2', '--verbose');
+  const pids = stdout.match(/pid \d+/g);
+  assert.deepEqual(
+    pids.map((pid) => pids.indexOf(pid)),
+    [0, 0, 2, 3],
+  );
+  assert.deepEqual(stdout.match(/(?<=ok +1 passed.* s {2}).*/g), names);
+  assert.equal(status, 0);
+});
+
+/** Runs each body between two story files that pass, and checks that it alone is blamed. */
+const checkBlame = (cases, ...args) => {
+  const bodies = [PASSES, ...cases.flatMap(([body]) => [body, PASSES])];
+  const names = bodies.map((_, at) => `sim/${at + 10}-stories`);
+  const files = Object.fromEntries(bodies.map((body, at) => [names[at], body]));
+  files['src/part'] = 'export class Part { work() {} }//';
+  const { status, stdout } = run(files, 'stories', '--jobs=1', ...args);
+  const [, ...reports] = stdout.split(/^-- /m);
+  assert.equal(reports.length, cases.length, stdout);
+  for (const [at, [, expected]] of cases.entries()) {
+    const [earlier, name] = names.slice(2 * at);
+    assert.match(reports[at], new RegExp(`^${name}: .*\nEarlier in its process: ${earlier}\n`));
+    assert.match(reports[at], expected);
+  }
+  assert.equal(stdout.match(/ ok +2 passed/g).length, cases.length + 1);
+  assert.equal(status, 1);
+};
+
+runner('in a batch, a failure belongs to its file, and the later files still run', () =>
+  checkBlame([
+    ["test('one', () => { throw new Error('the reason'); });", /1 of 1 tests[^]*the reason/],
+    ['', /ran no test/],
+    ["throw new Error('while loading');", /while loading/],
+    ["test('one', () => new Promise(() => {}));", /Exiting early/],
+    [`${PASSES} setTimeout(() => { throw new Error('too late'); }, 100);`, /too late/],
+    [
+      `import { suite } from '${import.meta.resolve('../suite.js')}';
+        suite('forgotten')('one', () => {}); ${PASSES}`,
+      /never ended: forgotten/,
+    ],
+  ]),
+);
+
+runner('in a batch, a file fails if it leaves shared state changed', () => {
+  const body = `\nimport { Part } from '../src/part.test.js';
+    import { knob } from '${import.meta.resolve('../../src/core/base/knobs.js')}';
+    Date.now = Part.prototype.work = () => 0;
+    process.env.LEAKED = 'yes';
+    process.on('exit', () => {});
+    knob('rows', 9, [1]).value = 1; ${PASSES}`;
+  checkBlame([[body, /Date.now\n.*Part.prototype.work\n.*env\n.*of exit\n.*knob rows\n/]]);
+});
+
+runner('in a batch, a file that hangs is ended at its own time limit', () =>
+  checkBlame([[`setInterval(() => {}, 1000); ${PASSES}`, /did not end within/]], '--timeout=15'),
+);
+
 runner('every path that a group names still has a test file', () => {
   const files = readdirSync(new URL('..', import.meta.url), { recursive: true })
     .filter((path) => path.endsWith('.test.js'))

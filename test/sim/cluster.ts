@@ -15,6 +15,8 @@ import type { PutCommand } from '../../src/wire/peer-messages.ts';
 export const NO_LOG: WriteLogLimits = { ...HASTY_LOG, rowBytesMax: 0 };
 
 let lastPut = 0;
+// A story file gets the same ids in a batch as alone (test/runner/batch-process.ts).
+process.on('testFile', () => (lastPut = 0));
 
 const nextPut = () =>
   putId(hexOf(new Uint8Array([0, 0, 0, 0, 0, 0, ++lastPut >> 8, lastPut & 255])));
