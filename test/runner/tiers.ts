@@ -3,7 +3,7 @@
 /** `.ci/run` sets this. Some files then try fewer releases or mixes. */
 export const IS_GATE: boolean = process.env['TEST_TIER'] === 'gate';
 
-/** The slow tests of benchmarks and of pm2, and the clusters that have nodes of older releases. */
+/** Slow tests that few changes affect, and the clusters that have nodes of older releases. */
 export const FULL_ONLY: readonly string[] = [
   'bench/bulk',
   'bench/micro',
@@ -11,7 +11,10 @@ export const FULL_ONLY: readonly string[] = [
   'bench/paper',
   'bench/peers',
   'bench/tail',
+  'contributing',
+  'endurance/heal',
   'interop/pm2',
+  'sim/heavy-requests',
   'upgrade/aside',
   'upgrade/catch-up',
   'upgrade/gone',
