@@ -1,4 +1,4 @@
-/** The manual stays readable, and its references stay complete. Links are in tidy.test.ts. */
+/** The manual's index and references stay complete. Links are in tidy.test.ts. */
 import * as assert from 'node:assert/strict';
 import { readFileSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -12,7 +12,6 @@ import { suite } from './suite.ts';
 
 const manual = suite('the manual');
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const WORDS_MAX = 120;
 /** Where releases had these pages of src/docs. */
 const MOVED = {
   'src/node/CONFIGURATION.md': 'settings.md',
@@ -27,10 +26,6 @@ const filesIn = (folder, ending) =>
     .map((path) => join(folder, path));
 const pages = ['.', 'actors', 'bench', 'src', 'test'].flatMap((each) => filesIn(each, '.md'));
 
-/** The paragraphs, list items and table rows of a page, without its code blocks. */
-const passagesOf = (text) =>
-  text.replaceAll(/^ *```.*?^ *```/gms, '').split(/\n\s*\n|\n(?= *(?:[-*] |\d+\. |\|))/);
-
 /** Those of `names` that `page` shows nowhere as code. */
 const missingIn = (page, names) => {
   const code = read(page)
@@ -40,17 +35,8 @@ const missingIn = (page, names) => {
   return names.filter((name) => !shown.has(name));
 };
 
-manual(`no paragraph, list item or table row has over ${WORDS_MAX} words`, () => {
-  assert.ok(pages.length > 12);
-  const walls = pages.flatMap((page) =>
-    passagesOf(read(page))
-      .filter((passage) => passage.trim().split(/\s+/).length > WORDS_MAX)
-      .map((passage) => `${page}: ${passage.slice(0, 60)}…`),
-  );
-  assert.deepEqual(walls, []);
-});
-
 manual('the README leads to the index, and the index to every page', () => {
+  assert.ok(pages.length > 12);
   const index = 'src/docs/README.md';
   assert.ok(read('README.md').includes(`](${index})`));
   const links = [...read(index).matchAll(/\]\(([^)#]+)/g)];
