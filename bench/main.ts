@@ -31,6 +31,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     measures: 'more load than a cluster can serve',
     run: () => import('./cluster/overload.ts'),
   },
+  stampede: {
+    measures: 'a cache stampede, and a light client beside a flood',
+    run: () => import('./stampede/main.ts'),
+  },
   bulk: {
     measures: 'work on the whole data: refills, joins, catching up, backups and restores',
     run: () => import('./bulk/main.ts'),
