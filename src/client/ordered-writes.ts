@@ -4,9 +4,11 @@
  * different clients that overlap are ordered by their clocks.
  *
  * The writes of one client to one key take effect in the order of the calls. Those that are called
- * while others are under way wait for them, and then share one read.
+ * while others are under way wait for them, and then share one read. A put that another put
+ * directly follows is not sent, and shares the outcome of that one.
  */
 import { peekContext } from '../core/record/context.ts';
+import type { CoterieError } from '../core/base/errors.ts';
 import type { Key } from '../core/base/ids.ts';
 import { unbundled } from './transport/context-bundle.ts';
 import type { Client } from './api/client.ts';
@@ -17,6 +19,7 @@ import { INTERNALS } from './api/internals.ts';
 import type { Internals } from './api/internals.ts';
 import type { Reader } from './api/reader.ts';
 import { isConflict } from './api/requests.ts';
+import type { WriteOptions } from './calls/options.ts';
 import type { Values } from './calls/values.ts';
 import type { Writer } from './api/writer.ts';
 
@@ -54,6 +57,34 @@ export const lastWriteMs = ({ context }: Values, nowMs: number): number => {
   const latestMs = Math.max(0, ...dots.map(({ time }) => time));
   return latestMs > nowMs + CLOCK_SKEW_MS_MAX ? 0 : latestMs;
 };
+
+/** Whether a put was rejected for its value or TTL, which says nothing about any other put. */
+const isBadValue = (error: unknown): boolean => {
+  // An error without an outcome was thrown while the value was made.
+  const { code, outcome } = (error ?? {}) as Partial<CoterieError>;
+  if (outcome === undefined) return true;
+  return outcome === 'refused' && (code === 'VALUE_TOO_LARGE' || code === 'BAD_ARGUMENT');
+};
+
+type QueuedPut = {
+  readonly send: () => Promise<unknown>;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+};
+
+/** Settles a run of consecutive puts by sending the last one whose value is accepted. */
+const sendLast = async (run: QueuedPut[]): Promise<void> => {
+  while (run.length > 0) {
+    try {
+      await run.at(-1)!.send();
+      for (const { resolve } of run.splice(0)) resolve();
+    } catch (error) {
+      for (const { reject } of run.splice(isBadValue(error) ? -1 : 0)) reject(error);
+    }
+  }
+};
+
+const NO_VALUE = new Uint8Array();
 
 const byClient = new WeakMap<Client, OrderedWrites>();
 
@@ -115,15 +146,23 @@ export class OrderedWrites {
    * A strong key takes writes as they arrive, whatever their dates. So only the last is sent, and
    * all take effect at that moment.
    */
-  async #writeStrong(read: Values, key: Key, batch: readonly Waiting[]): Promise<void> {
-    const { write, timed } = batch.at(-1)!;
+  async #writeStrong(read: Values, key: Key, batch: Waiting[]): Promise<void> {
     // Its result depends on the read: of two that delete one value, only one has found it.
     const context = batch[0]!.write.type === 'delete-if-found' ? read.context : undefined;
     let isFound = read.state === 'found';
-    if (write.type === 'put') {
-      const value = bytesToSend(write.valueAt(this.#writer.nowMs()));
-      await this.#writer.write(key, value, { ...timed, context, ttlMs: write.ttlMs });
-    } else if (isFound) await this.#writer.write(key, 'tombstone', { ...timed, context });
+    while (batch.length > 0) {
+      const { write, timed } = batch.at(-1)!;
+      try {
+        if (write.type === 'put') {
+          const value = bytesToSend(write.valueAt(this.#writer.nowMs()));
+          await this.#writer.write(key, value, { ...timed, context, ttlMs: write.ttlMs });
+        } else if (isFound) await this.#writer.write(key, 'tombstone', { ...timed, context });
+        break;
+      } catch (error) {
+        if (!isBadValue(error)) throw error;
+        batch.pop()!.reject(error);
+      }
+    }
     for (const each of batch) {
       each.resolve(isFound);
       isFound = each.write.type === 'put';
@@ -134,6 +173,7 @@ export class OrderedWrites {
     const nowMs = this.#writer.nowMs();
     const firstMs = lastWriteMs(read, nowMs) + 1;
     let isFound = read.state === 'found';
+    const run: QueuedPut[] = [];
     const results = batch.map(async ({ write, timed }, index) => {
       const wasFound = isFound;
       isFound = write.type === 'put';
@@ -141,8 +181,12 @@ export class OrderedWrites {
       const writtenAtMs = firstMs > nowMs ? firstMs + index : undefined;
       const options = { ...timed, lastWriteWins: true, context: read.context, writtenAtMs };
       if (write.type === 'put') {
-        const value = bytesToSend(write.valueAt(writtenAtMs ?? nowMs));
-        await this.#writer.write(key, value, { ...options, ttlMs: write.ttlMs });
+        const valueOf = (): ValueInput => write.valueAt(writtenAtMs ?? nowMs);
+        const send = this.#preparePut(key, valueOf, { ttlMs: write.ttlMs, ...options });
+        await new Promise<void>((resolve, reject) => {
+          run.push({ send, resolve, reject });
+          if (batch[index + 1]?.write.type !== 'put') void sendLast(run.splice(0));
+        });
       } else if (wasFound || write.type === 'delete') {
         await this.#writer.write(key, 'tombstone', options);
       }
@@ -150,5 +194,23 @@ export class OrderedWrites {
     });
     batch.forEach(({ resolve }, index) => resolve(results[index]!));
     await Promise.allSettled(results);
+  }
+
+  /**
+   * Dates a put now, so that it stays before a later delete even if it is sent after that. Its value
+   * is made only if it is sent.
+   */
+  #preparePut(
+    key: Key,
+    valueOf: () => ValueInput,
+    options: Timed<WriteOptions>,
+  ): QueuedPut['send'] {
+    try {
+      const put = this.#writer.newPut(key, NO_VALUE, options);
+      this.#executor.stamps.stampAll();
+      return () => this.#writer.put({ ...put, value: bytesToSend(valueOf()) }, options);
+    } catch (error) {
+      return () => Promise.reject(error);
+    }
   }
 }

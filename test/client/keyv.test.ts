@@ -2,7 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { KeyvCoterie } from '../../src/client/keyv.ts';
 import { suite } from '../suite.ts';
-import { simulated } from './simulated.ts';
+import { simulated, simulatedStrong } from './simulated.ts';
 import { APPLIED, inProcess, value } from './world.ts';
 
 const keyv = suite('the store for Keyv');
@@ -47,6 +47,56 @@ keyv('writes of one key that nobody awaits take effect in the order of the calls
     });
   }
 });
+
+const sentBy = (puts) => puts.map((put) => Buffer.from(put.value).toString());
+const codesOf = async (calls) =>
+  (await Promise.allSettled(calls)).map(({ reason }) => reason?.code);
+
+keyv('a queued put that another put follows is not sent, and every delete is', () =>
+  simulated(async ({ connect }) => {
+    const { client, puts } = connect(0);
+    const store = new KeyvCoterie(client);
+    await Promise.all(
+      [...'abc-de'].map((it) => (it === '-' ? store.delete('k') : store.set('k', it))),
+    );
+    assert.deepEqual(sentBy(puts), ['a', 'c', 'tombstone', 'e']);
+    assert.equal(await store.get('k'), 'e');
+  }),
+);
+
+keyv('a skipped put fails with its successor', () =>
+  simulated(async ({ connect }) => {
+    const { client, puts, link } = connect(0, 0, { retriesMax: 0 });
+    const [store, { send }] = [new KeyvCoterie(client), link];
+    const failure = { type: 'failed', code: 'TIMEOUT', message: '', details: {} };
+    link.send = (request, reply) => (puts.length === 2 ? reply(failure) : send(request, reply));
+    const codes = await codesOf([...'abc'].map((it) => store.set('k', it)));
+    assert.deepEqual(codes, [undefined, 'TIMEOUT', 'TIMEOUT']);
+    assert.deepEqual(sentBy(puts), ['a', 'c']);
+  }),
+);
+
+keyv('a skipped put is sent if its successor has a bad value, and stays before a delete', () =>
+  simulatedStrong(async ({ connect }) => {
+    const store = new KeyvCoterie(connect(0).client);
+    const sets = (key) =>
+      [['a'], ['b'], ['c'], ['x'.repeat(2e6)], [7], ['d', NaN]].map((it) => store.set(key, ...it));
+    const expected = [
+      undefined,
+      undefined,
+      undefined,
+      'VALUE_TOO_LARGE',
+      'BAD_ARGUMENT',
+      'BAD_ARGUMENT',
+    ];
+    for (const key of ['k', 's:k']) {
+      assert.deepEqual(await codesOf(sets(key)), expected);
+      assert.equal(await store.get(key), 'c');
+    }
+    await codesOf([...sets('other'), store.delete('other')]);
+    assert.equal(await store.get('other'), undefined);
+  }),
+);
 
 keyv('with one owner left, nothing is read from it and nothing is written', () =>
   simulated(async ({ connect, leaveOneOwner }) => {
