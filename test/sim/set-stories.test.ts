@@ -1,7 +1,9 @@
 /** What `db.set` does through lost owners and cuts, with real clients on the simulated network (RULES T7). */
 import * as assert from 'node:assert/strict';
+import { Client } from '../../src/client/api/client.ts';
 import { connectOn } from '../../src/client/api/connect.ts';
 import { json } from '../../src/client/datatypes/codecs.ts';
+import { clientOver } from '../../src/client/direct-transport.ts';
 import { nodeMd5 } from '../../src/client/transport/node-socket.ts';
 import { parsePrefixDefaults } from '../../src/node/requests/coordinator/prefix-defaults.ts';
 import { LifeClock } from '../../src/sim/runtime/clock.ts';
@@ -187,6 +189,52 @@ stories('overlapping sets whose stamps are refused are written while more keep c
     assert.deepEqual(await textsOf(client), ['99']);
   }),
 );
+
+/** Sends a set that is overtaken, and delays and alters the answers to its copies. */
+const hedged = async ({ world, after }, { delaysMs, replies = [] }) => {
+  const { handler } = world.hosts[0].node;
+  const parts = (name, skewMs) => ({
+    clock: new LifeClock(world.clock, skewMs),
+    random: world.random(name),
+  });
+  const other = clientOver(handler, parts('other', 4000));
+  await other.set('k', 'dated ahead');
+  const attempts = [];
+  const request = (build, ended) => {
+    const sent = build();
+    const at = attempts.push(sent.attempt) - 1;
+    handler.handle(sent, async (reply) => {
+      await after(delaysMs[at] ?? 0);
+      ended({ type: 'replied', reply: { ...reply, ...replies[at] } });
+    });
+    return { cancel() {}, asked: () => `n${at}` };
+  };
+  const db = new Client({ request, problem() {}, close() {} }, parts('app', 0));
+  const error = await db.set('k', 'new').catch((it) => it);
+  return { attempts, outcome: error?.outcome, text: (await other.get('k')).text() };
+};
+
+for (const [which, delaysMs] of [
+  ['first', [1500, 500]],
+  ['hedged', [1500, 0]],
+]) {
+  stories(`it is written if both copies were overtaken, and the ${which} says so first`, () =>
+    simulated(async (cluster) => {
+      const seen = await hedged(cluster, { delaysMs });
+      assert.deepEqual(seen, { attempts: [1, 2, undefined], outcome: undefined, text: 'new' });
+    }),
+  );
+
+  stories(`it stays unknown if a copy may have written, and the ${which} ends first`, async () => {
+    // The second is the answer of an older node.
+    for (const replies of [[{ code: 'TIMEOUT' }], [{}, { details: {} }]]) {
+      await simulated(async (cluster) => {
+        const { outcome, text } = await hedged(cluster, { delaysMs, replies });
+        assert.deepEqual([outcome, text], ['unknown', 'dated ahead']);
+      });
+    }
+  });
+}
 
 stories('a stamp that is far ahead, too old or not of a plain SET writes nothing', () => {
   const { world, ask, run } = typed();

@@ -246,7 +246,10 @@ class Operation {
       this.#stop(one.isSpeculative ? undefined : 'unwanted');
       return this.#resolve(ending.reply);
     }
-    const error = errorOf(one, ending);
+    let error = errorOf(one, ending);
+    // This copy of a set wrote nothing, so it counts as a first copy unless another may have (T7).
+    if (error?.details['unwritten'] === true && this.#unknown === undefined)
+      error = new CoterieError('CONDITION_NOT_MET', 'the set cannot be written under its stamp');
     if (error?.details['agreed'] === true) return this.#fail(error);
     if (error !== undefined) this.#last = error;
     if (error?.outcome === 'unknown') this.#unknown = error;

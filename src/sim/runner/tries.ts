@@ -102,7 +102,7 @@ export class Tries {
           if (plan.deaf[from + nth] === true || isOver) return;
           awaited -= 1;
           if (reply.type !== 'failed') return finish(reply, host);
-          mayBeWritten ||= errorOf(reply).outcome === 'unknown';
+          mayBeWritten ||= errorOf(reply).outcome === 'unknown' && !reply.details['unwritten'];
           if (awaited === 0) finish(reply, host);
         },
         (reply) => answered?.(host, reply),

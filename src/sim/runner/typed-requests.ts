@@ -48,6 +48,12 @@ const PADDING_FACTOR = 4;
 /** One operation of these clients reads fewer entries than this, and must reach no limit. */
 const ENTRIES_READ_MAX = 200;
 
+const HEDGED_ONE_IN = 4;
+
+const isStampRefused = (reply: HandledReply): boolean =>
+  reply.type === 'failed' &&
+  (reply.code === 'CONDITION_NOT_MET' || reply.details['unwritten'] === true);
+
 export class TypedRequests {
   readonly #dependencies: SideDependencies;
   readonly #random: Random;
@@ -138,8 +144,9 @@ export class TypedRequests {
     const writtenAt = this.#wallMs() - random.integer(BEHIND_MS_MAX);
     const stamp = { putId: this.#putId(), writtenAt, stamped: true };
     const via = Array.from({ length: TRIES_MAX }, () => random.fraction());
+    const twice = writtenAt % HEDGED_ONE_IN === 0 ? 'hedged' : 'no';
     this.#tries.begin({
-      plan: { via, deaf: via.map(() => random.fraction() < deafness), twice: 'no' },
+      plan: { via, deaf: via.map(() => random.fraction() < deafness), twice },
       from: 0,
       build: (attempt) => {
         if (attempt > 1) this.#dependencies.count("client's set repeated");
@@ -149,9 +156,8 @@ export class TypedRequests {
       done: (reply, _, mayBeWritten) => {
         if (reply?.type === 'operated') this.#hear(sending, reply);
         else if (reply === undefined || mayBeWritten) this.#end(sending, 'unknown', 'it gave up');
-        else if (reply.type === 'failed' && reply.code === 'CONDITION_NOT_MET') {
-          this.#sendOnce(sending);
-        } else this.#hear(sending, reply);
+        else if (isStampRefused(reply)) this.#sendOnce(sending);
+        else this.#hear(sending, reply);
       },
     });
   }

@@ -13,9 +13,11 @@ import type { Operations } from './operations.ts';
 const AHEAD_MS_MAX = 10_000;
 
 const NOT_WRITTEN = failed('CONDITION_NOT_MET', 'the set cannot be written under its stamp');
+/** Only the client knows what became of its other copies. `unwritten` speaks for this one alone. */
 const NOT_REPEATED = failed(
   'RETRY_TOO_OLD',
   'the set may have been applied, and was not repeated, since that could undo a later write',
+  { unwritten: true },
 );
 
 const usableStamp = (
