@@ -39,10 +39,6 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     measures: 'work on the whole data: refills, joins, catching up, backups and restores',
     run: () => import('./bulk/main.ts'),
   },
-  moves: {
-    measures: 'a cluster that grows and shrinks under load, with killed nodes',
-    run: () => import('./moves/main.ts'),
-  },
   collections: {
     measures: 'one member of a small set or map, and of a large one',
     run: () => import('./collections/main.ts'),

@@ -49,6 +49,13 @@ export type Job = {
 /** A job as the generator gets it. */
 export type SeededJob = Job & { readonly seed: number };
 
+export const openLoop = (perSecond: number, inFlightMax = 4096): Pace => ({
+  type: 'open',
+  perSecond: Math.max(1, Math.round(perSecond)),
+  arrivals: 'poisson',
+  inFlightMax,
+});
+
 /** The key of an index, the same for filling a cluster and for asking it. */
 export const keyOf = (index: number): string => `user${index}`;
 

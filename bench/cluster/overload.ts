@@ -14,11 +14,10 @@ import { plotSvg } from '../support/page.ts';
 import { rounded } from '../support/numbers.ts';
 import { anonymousMb, cpuSoFar, pin, processors } from '../support/processes.ts';
 import { settingNow, writeJson } from '../support/table.ts';
-import { YCSB, disturbanceOf, failuresIn, percentileMs } from './jobs.ts';
+import { YCSB, disturbanceOf, failuresIn, openLoop, percentileMs } from './jobs.ts';
 import type { Job, JobResult } from './jobs.ts';
 import { LoadGenerator } from './load.ts';
 import { Nodes } from './nodes.ts';
-import { openLoop } from './sizing.ts';
 
 const SHARES = [0.25, 0.5, 0.75, 1, 1.5, 2, 3];
 const CONNECTIONS = 48;

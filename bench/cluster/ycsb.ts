@@ -3,11 +3,10 @@
  * rate that a closed loop reaches, and the latencies at half of it.
  */
 import { rounded } from '../support/numbers.ts';
-import { YCSB, failuresIn, percentileMs } from './jobs.ts';
+import { YCSB, failuresIn, openLoop, percentileMs } from './jobs.ts';
 import type { Coordination, Job } from './jobs.ts';
 import { LoadGenerator, measured } from './load.ts';
 import { Nodes } from './nodes.ts';
-import { openLoop } from './sizing.ts';
 
 export type YcsbOptions = {
   readonly nodes: number;

@@ -2,7 +2,6 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { verifyDataDirectory } from '../../src/server/offline.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import type { NodeOptions } from '../cluster/nodes.ts';
 import { temporaryFolder } from '../support/folder.ts';
@@ -11,9 +10,9 @@ import { Worker } from '../support/worker.ts';
 import type { Filling } from './fill-process.ts';
 import { Operator, idOf } from './operator.ts';
 import type { Patience } from './operator.ts';
-import { arrivalsOf, keysByPartition, replicasOf } from './ownership.ts';
-import type { Owners, Replica } from './ownership.ts';
-import { keysMissingIn, meanRowBytes } from './stored-rows.ts';
+import { arrivalsOf, keysByPartition } from './ownership.ts';
+import type { Owners } from './ownership.ts';
+import { meanRowBytes } from './stored-rows.ts';
 
 export type Setup = Patience & {
   readonly keys: number;
@@ -24,11 +23,8 @@ export type Setup = Patience & {
 };
 
 export type Move = {
-  readonly seconds: number;
   /** Of the rows that had to move, with their storage keys. */
-  readonly megabytes: number;
   readonly megabytesPerSecond: number;
-  readonly arrivals: readonly Replica[];
 };
 
 const THIS_CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
@@ -105,39 +101,6 @@ export class FilledCluster {
     return this.#timed(this.#owners, 0, () => this.operator.leave(index));
   }
 
-  /**
-   * Stops the nodes, and looks for the filled keys of `replicas` in their files, except the keys
-   * in `changed`. Returns what is wrong, in sentences.
-   */
-  async missingOnDisk(
-    replicas: readonly Replica[] = replicasOf(this.#owners),
-    changed: ReadonlySet<string> = new Set(),
-  ): Promise<readonly string[]> {
-    await this.stop();
-    const value = Buffer.from(new Uint8Array(this.#setup.valueBytes).map((_, i) => i * 31));
-    const problems: string[] = [];
-    for (const node of new Set(replicas.map((each) => each.node))) {
-      const keys = new Map<number, readonly string[]>();
-      for (const { partition } of replicas.filter((each) => each.node === node)) {
-        keys.set(
-          partition,
-          this.#keysIn[partition]!.filter((key) => !changed.has(key)),
-        );
-      }
-      const missing = await keysMissingIn(join(this.#folder.path, node), keys, value);
-      if (missing.length > 0)
-        problems.push(`${node} lacks ${missing.length} keys, such as ${missing[0]}`);
-    }
-    return problems;
-  }
-
-  /** Stops the nodes, and returns what `coterie verify` finds in the directory of one. */
-  async damageIn(index: number): Promise<readonly string[]> {
-    await this.stop();
-    const { findings } = await verifyDataDirectory(this.dirOf(index));
-    return findings.map((finding) => `${idOf(index)}: ${finding}`);
-  }
-
   /** Stops the nodes, and keeps their directories. */
   async stop(): Promise<void> {
     await this.#operator?.close();
@@ -180,7 +143,6 @@ export class FilledCluster {
     this.#owners = await this.operator.owners(witness);
     const arrivals = arrivalsOf(before, this.#owners);
     const rows = sum(arrivals.map(({ partition }) => this.#keysIn[partition]!.length));
-    const megabytes = this.megabytesOf(rows);
-    return { seconds, megabytes, megabytesPerSecond: megabytes / seconds, arrivals };
+    return { megabytesPerSecond: this.megabytesOf(rows) / seconds };
   }
 }

@@ -8,12 +8,12 @@ import { keyOf } from '../cluster/jobs.ts';
 export type Owners = readonly (readonly string[])[];
 
 /** One copy of a partition. */
-export type Replica = { readonly node: string; readonly partition: number };
+type Replica = { readonly node: string; readonly partition: number };
 
 export const ownersIn = ({ nodes, owners }: RingReply): string[][] =>
   owners.map((indexes) => indexes.map((index) => nodes[index]!.id));
 
-export const replicasOf = (owners: Owners): readonly Replica[] =>
+const replicasOf = (owners: Owners): readonly Replica[] =>
   owners.flatMap((nodes, partition) => nodes.map((node) => ({ node, partition })));
 
 /** The replicas that exist after a change, and did not before. */

@@ -1,10 +1,4 @@
-/**
- * Reads the data directories of stopped nodes. A get cannot show that a new owner has a key, since
- * the other owners would answer with it.
- */
-import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { keyOfText, partitionId } from '../../src/core/base/ids.ts';
-import { decodeStored, recordKey } from '../../src/node/storage/rows/stored.ts';
+/** Reads the data directories of stopped nodes. */
 import type { Storage } from '../../src/ports/storage.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { sum } from '../support/numbers.ts';
@@ -25,24 +19,4 @@ export const meanRowBytes = (dir: string): Promise<number> =>
   reading(dir, (storage) => {
     const rows = storage.range('records', { limit: SAMPLE_ROWS });
     return sum(rows.map(({ key, value }) => key.length + value.length)) / rows.length;
-  });
-
-/** Those of the keys, given by partition, for which `dir` has no intact row with `value`. */
-export const keysMissingIn = (
-  dir: string,
-  keys: ReadonlyMap<number, readonly string[]>,
-  value: Buffer,
-): Promise<readonly string[]> =>
-  reading(dir, (storage) => {
-    const has = (partition: number, key: string): boolean => {
-      const position = nodeDigest.md5(Buffer.from(key));
-      const name = recordKey(partitionId(partition), position, keyOfText(key));
-      const bytes = storage.get('records', name);
-      const row = bytes && decodeStored(nodeDigest, bytes, name);
-      if (row === undefined || row === 'corrupt') return false;
-      return row.record.siblings.some(
-        (sibling) => typeof sibling.value !== 'string' && value.equals(sibling.value),
-      );
-    };
-    return [...keys].flatMap(([partition, list]) => list.filter((key) => !has(partition, key)));
   });

@@ -1,9 +1,8 @@
 /** Measures the latencies of several cases on one cluster of real processes. */
-import { YCSB, failuresIn } from '../cluster/jobs.ts';
+import { YCSB, failuresIn, openLoop } from '../cluster/jobs.ts';
 import type { Coordination, Job, JobResult } from '../cluster/jobs.ts';
 import { LoadGenerator } from '../cluster/load.ts';
 import type { Nodes } from '../cluster/nodes.ts';
-import { openLoop } from '../cluster/sizing.ts';
 import { percentile, sum } from '../support/numbers.ts';
 
 export type Plan = {

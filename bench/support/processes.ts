@@ -75,16 +75,6 @@ export const mappedMb = (pid: number, file: string): number => {
   return sum(own.map((each) => Number(/^Rss:\s+(\d+)/m.exec(each)?.[1] ?? 0))) / 1024;
 };
 
-/**
- * What a process has received and sent on its sockets, roughly: all that it read, and all that it
- * wrote but not to a disk. LMDB reads through a mapping, which is not counted.
- */
-export const socketBytes = (pid: number): { readonly received: number; readonly sent: number } => {
-  const io = readFileSync(`/proc/${pid}/io`, 'utf8');
-  const field = (name: string): number => Number(new RegExp(`^${name}: (\\d+)`, 'm').exec(io)![1]);
-  return { received: field('rchar'), sent: field('wchar') - field('write_bytes') };
-};
-
 /** The processors that this process may run on; undefined where taskset(1) is missing. */
 export const processors = (): readonly number[] | undefined => {
   const { status, stdout } = spawnSync('taskset', ['-cp', String(process.pid)]);
