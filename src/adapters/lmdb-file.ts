@@ -5,7 +5,15 @@
  *     meta page ──▶ root ──▶ branch pages ──▶ leaves ──▶ large values
  *     └──────────── checked: all are in the file ─┘      not checked: their checksums tell
  */
-import { closeSync, existsSync, openSync, readSync, statSync, truncateSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  openSync,
+  readSync,
+  statSync,
+  truncateSync,
+} from 'node:fs';
 import { DataDirectoryError } from './data-lock.ts';
 import {
   EMPTY_TREE,
@@ -47,7 +55,6 @@ export const fillUp = (path: string, bytes: number): void => {
 };
 
 const damageOf = (path: string): string | undefined => {
-  const { size } = statSync(path);
   const file = openSync(path, 'r');
   const read = (at: number, bytes: number): Buffer | undefined => {
     const found = Buffer.alloc(bytes);
@@ -55,7 +62,7 @@ const damageOf = (path: string): string | undefined => {
   };
   try {
     const first = read(0, META.end);
-    if (first === undefined) return `${size} bytes are too few for an LMDB file`;
+    if (first === undefined) return `${fstatSync(file).size} bytes are too few for an LMDB file`;
     if (first.readUInt32LE(META.magic) !== MAGIC) return 'the LMDB magic number is missing';
     if (first.readUInt32LE(META.version) !== VERSION) return 'it has another LMDB format version';
     const pageBytes = first.readUInt32LE(META.pageBytes);
@@ -65,6 +72,8 @@ const damageOf = (path: string): string | undefined => {
     const second = read(pageBytes, META.end);
     if (second?.readUInt32LE(META.magic) !== MAGIC) return 'the second meta page is missing';
     const newest = newerMeta(first, second);
+    // The size is read after the meta pages, since a node in another container may be growing the file.
+    const { size } = fstatSync(file);
     const pages = Math.floor(size / pageBytes);
     if (numberAt(newest, META.lastPage) < pages) return undefined;
     const missing = missingPage(newest, {

@@ -3,7 +3,16 @@
  * `overlappingSync`, so that what is visible is durable. After the first failed or late commit all
  * others fail, and the node stops.
  */
-import { accessSync, constants, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
+import { constants as system } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
 import { open } from 'lmdb';
@@ -20,6 +29,7 @@ import type { Storage, StorageOp, StorageTable } from '../ports/storage.ts';
 import { CommitQueue } from './commit-queue.ts';
 import { DataDirectoryError } from './data-lock.ts';
 import { diskSpace } from './disk-space.ts';
+import { claimFile, draftOf, inUse, removeDrafts } from './lmdb-claim.ts';
 import { commitFailureOf } from './lmdb-failure.ts';
 import { fillUp, problemOf, refuseDamagedFile } from './lmdb-file.ts';
 import { openMapped } from './lmdb-map.ts';
@@ -49,6 +59,8 @@ const CLOSE_TIMEOUT_MS = 2000;
 const MAP_MARGIN_BYTES = 16 * 2 ** 20;
 /** Files that are read ahead may fill this share of the free memory, since the heap grows too. */
 const READ_AHEAD_SHARE = 3 / 4;
+/** How often a start opens the file again because another process has just replaced it. */
+const REOPENS_MAX = 3;
 
 const prefetcher = new Prefetcher();
 
@@ -241,16 +253,27 @@ export const compactLmdbFile = async (
   draft: string,
   fill: (original: Storage, copy: Storage) => Promise<void>,
 ): Promise<{ readonly bytesBefore: number; readonly bytesAfter: number }> => {
-  const [path, copy] = [join(dataDir, FILE), join(draft, FILE)];
+  const path = join(dataDir, FILE);
+  const copy = draftOf(path);
   const bytesBefore = statSync(path).size;
+  const readAhead = fitsInMemory(dataDir, 2);
   mkdirSync(draft);
-  await withStorage(dataDir, { purpose: 'read', readAhead: fitsInMemory(dataDir, 2) }, (original) =>
-    // The copy is written in key order, so reading ahead in it pays at any size.
-    withStorage(draft, { purpose: 'fill' }, (empty) => fill(original, empty)),
-  );
-  const bytesAfter = statSync(copy).size;
-  replaceFile(copy, path);
-  return { bytesBefore, bytesAfter };
+  try {
+    await withStorage(dataDir, { purpose: 'read', readAhead }, async (original) => {
+      // The copy is written in key order, so reading ahead in it pays at any size.
+      await withStorage(draft, { purpose: 'fill' }, (empty) => fill(original, empty));
+      renameSync(join(draft, FILE), copy);
+    });
+    const bytesAfter = statSync(copy).size;
+    replaceFile(copy, path);
+    return { bytesBefore, bytesAfter };
+  } catch (error) {
+    // A node in another container has opened the original since we closed it, and deleted the copy.
+    const failed = error as NodeJS.ErrnoException;
+    throw failed.code === 'ENOENT' && failed.path === copy ? inUse(path) : error;
+  } finally {
+    rmSync(copy, { force: true });
+  }
 };
 
 const withStorage = async (
@@ -308,19 +331,24 @@ const isEmpty = (path: string): boolean => !existsSync(path) || statSync(path).s
 
 /** The file gets its name once it is whole: half of one would look damaged after a power cut. */
 const createFile = (path: string, purpose: MapPurpose): void => {
-  const draft = `${path}.new`;
-  const removeDraft = (): void => {
-    for (const file of [draft, `${draft}-lock`]) rmSync(file, { force: true });
-  };
-  removeDraft();
+  const draft = draftOf(path);
   try {
     // With no write under way, LMDB closes within the call.
     void openEnvironment(draft, true, purpose).root.close();
     // The lock of the directory does not reach a node in another container, which may have been first.
     if (isEmpty(path)) replaceFile(draft, path);
+  } catch (error) {
+    // Such a node also deletes our draft.
+    if (isEmpty(path) || !isMissingFile(error)) throw error;
   } finally {
-    removeDraft();
+    for (const file of [draft, `${draft}-lock`]) rmSync(file, { force: true });
   }
+};
+
+/** LMDB gives the number of a system error, and Node.js its name. */
+const isMissingFile = (error: unknown): boolean => {
+  const { code } = error as { readonly code?: unknown };
+  return code === 'ENOENT' || code === system.errno.ENOENT;
 };
 
 /** LMDB maps the files it creates: if there is no room for them, the system kills the process. */
@@ -363,28 +391,35 @@ const openEnvironment = (path: string, readAhead: boolean, purpose: MapPurpose):
     ...undeclared,
     ...binary,
   };
-  const { opened: root, bytesMax } = openMapped(path, purpose, (map) =>
-    open({ ...options, ...map }),
-  );
-  if (hasOtherReaders(root)) {
-    void root.close().catch(() => undefined);
-    throw new DataDirectoryError({ type: 'locked', path, pid: undefined });
+  const openTables = (root: RootDatabase): Environment['tables'] => {
+    const { lastPageNumber, pageSize } = root.getStats() as FileStats;
+    fillUp(path, (lastPageNumber + 1) * pageSize);
+    return Object.fromEntries(
+      TABLES.map((name) => [name, root.openDB({ name, ...binary, ...COPYING })]),
+    ) as Record<StorageTable, Table>;
+  };
+  for (let reopens = 0; reopens <= REOPENS_MAX; reopens++) {
+    const inode = inodeOf(path);
+    const { opened: root, bytesMax } = openMapped(path, purpose, (map) =>
+      open({ ...options, ...map }),
+    );
+    let tables: Environment['tables'] | undefined;
+    try {
+      tables = claimFile(root, path, () => {
+        removeDrafts(path);
+        const wasReplaced = inode !== undefined && inode !== inodeOf(path);
+        return wasReplaced ? undefined : openTables(root);
+      });
+    } finally {
+      if (tables === undefined) void root.close().catch(() => undefined);
+    }
+    if (tables !== undefined) return { root, tables, bytesMax };
   }
-  const { lastPageNumber, pageSize } = root.getStats() as FileStats;
-  fillUp(path, (lastPageNumber + 1) * pageSize);
-  const tables = Object.fromEntries(
-    TABLES.map((name) => [name, root.openDB({ name, ...binary, ...COPYING })]),
-  ) as Record<StorageTable, Table>;
-  return { root, tables, bytesMax };
+  throw inUse(path);
 };
 
-/**
- * Whether another process has the file open. The lock of the data directory does not reach from one
- * container to another, or to the host, but LMDB's table of readers does. It is empty for a process
- * that opens the file alone and has not read yet. An entry with our own pid is another process as
- * well, since each container has a process 1.
- */
-const hasOtherReaders = (root: RootDatabase): boolean => /^ *\d+ /m.test(root.readerList());
+const inodeOf = (path: string): bigint | undefined =>
+  statSync(path, { bigint: true, throwIfNoEntry: false })?.ino;
 
 type Ops = readonly StorageOp[];
 

@@ -201,7 +201,7 @@ files('a new data folder is private, and is on disk with a whole file', () => {
     await (await startNode({ dataDir: 'a/b', partitions: 4, logLevel: 'silent' })).stop();`;
   assert.match(
     syncsOf('--input-type=module', '--eval', program),
-    /^sync \., sync a, sync a\/b\/coterie.mdb.new, rename a\/b\/coterie.mdb, sync a\/b,/,
+    /^sync \., sync a, sync a\/b\/coterie.mdb.new-\S+, rename a\/b\/coterie.mdb, sync a\/b,/,
   );
   assert.equal(statSync(join(dir, 'a/b')).mode & 0o777, 0o700);
 });

@@ -71,6 +71,7 @@ const LONG: readonly string[] = [
   'live/restore-trial',
   'live/rolling',
   'live/security',
+  'live/shared-volume',
   'live/shell',
   'live/signals',
   'live/signed-tokens',
