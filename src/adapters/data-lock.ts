@@ -4,20 +4,27 @@
  *
  * Two things show who holds a directory:
  *
- *     a socket in Linux's abstract namespace,   which the kernel grants once, and which is gone
- *     named after device and inode              with its process, however it ends
+ *     an abstract socket (Linux) or a pipe      which the kernel grants once, and which is gone
+ *     (Windows), named after device and inode   with its process or thread, however that ends
  *     the file LOCK: pid and start time         names the holder, and serves alone where there is no
- *                                               such socket (other systems, another network namespace)
+ *                                               such socket (macOS, another network namespace)
  *
- * Between two containers, or a container and its host, neither works: there lmdb-storage.ts looks
- * for other readers of the data file.
+ * Between two containers, or a container and its host, neither works: there lmdb-claim.ts guards
+ * the data file.
  */
+import { randomInt, randomUUID } from 'node:crypto';
 import { linkSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import type { Server } from 'node:net';
 import { resolve } from 'node:path';
 import { once } from './once.ts';
 import { createFolder } from './sync-to-disk.ts';
+
+/**
+ * The third field of a LOCK whose writer holds the pipe. Releases up to 0.5.0 ignore this field and
+ * hold no pipe, so without it a free pipe proves nothing.
+ */
+const HOLDS_PIPE = 'pipe';
 
 /** Why a data directory cannot be used; nothing in it was changed. */
 export type DataDirectoryProblem =
@@ -85,21 +92,45 @@ export const lockDataDirectory = (dataDir: string): (() => void) => {
   }
 };
 
-/** The living process that has locked `dataDir`, if it is known. This takes no lock. */
-export const holderOfDataDirectory = (dataDir: string): number | undefined =>
-  holderOf(resolve(dataDir, 'LOCK'));
+/** The living process that has locked `dataDir`, if it is known. This keeps no lock. */
+export const holderOfDataDirectory = (dataDir: string): number | undefined => {
+  const path = resolve(dataDir, 'LOCK');
+  const pid = holderOf(path);
+  if (pid === undefined || !claimsPipe(path)) return pid;
+  const pipe = takeSocket(dataDir);
+  if (pipe === undefined || pipe === 'taken') return pid;
+  pipe.close();
+  return undefined;
+};
 
-/** Undefined on systems without abstract sockets. */
+/** Undefined where there are neither abstract sockets nor named pipes. */
 const takeSocket = (dataDir: string): Server | 'taken' | undefined => {
+  if (process.platform === 'win32') return takePipe(dataDir);
   if (process.platform !== 'linux') return undefined;
   // Device and inode, so that a symbolic link does not lead around the lock.
   const { dev, ino } = statSync(dataDir);
+  return listenAt(`\0coterie/${dev}/${ino}`) ?? 'taken';
+};
+
+const takePipe = (dataDir: string): Server | 'taken' | undefined => {
+  const prefix = String.raw`\\.\pipe\coterie`;
+  // The file ids of NTFS do not fit into a number, and some virtual drives have none.
+  const { dev, ino = 0n } = statSync(dataDir, { bigint: true, throwIfNoEntry: false }) ?? {};
+  if (ino === 0n) return undefined;
+  // A sandbox may refuse all pipes, which must not look like a holder.
+  const trial = listenAt(`${prefix}-${randomUUID()}`);
+  if (trial === undefined) return undefined;
+  trial.close();
+  return listenAt(`${prefix}-${dev}-${ino}`) ?? 'taken';
+};
+
+const listenAt = (path: string): Server | undefined => {
   const server = createServer((stranger) => stranger.destroy());
   // The event comes a turn later, but `listening` tells at once.
   server.on('error', () => undefined);
-  server.listen({ path: `\0coterie/${dev}/${ino}`, exclusive: true });
+  server.listen({ path, exclusive: true });
   server.unref();
-  return server.listening ? server : 'taken';
+  return server.listening ? server : undefined;
 };
 
 /** Writes the LOCK file and returns its text. `hasSocket`: no other thread of this process holds it. */
@@ -108,8 +139,16 @@ const claim = (
   locked: (pid: number | undefined) => Error,
   hasSocket: boolean,
 ): string => {
-  const mine = `${process.pid} ${startOf(process.pid) ?? ''}\n`;
-  const draft = `${path}.${process.pid}`;
+  const hasPipe = hasSocket && process.platform === 'win32';
+  const mine = `${process.pid} ${startOf(process.pid) ?? ''}${hasPipe ? ` ${HOLDS_PIPE}` : ''}\n`;
+  // Threads and containers can share a pid, so the name is random.
+  const draft = `${path}.${randomInt(2 ** 47)}`;
+  const rival = (): number | undefined => {
+    if (hasPipe && claimsPipe(path)) return undefined;
+    const pid = holderOf(path);
+    // A dead worker thread leaves a LOCK of a living process: ours.
+    return hasSocket && !hasPipe && pid === process.pid ? undefined : pid;
+  };
   try {
     // Linked into place, so that nobody reads a half-written LOCK and takes it for a stale one.
     writeFileSync(draft, mine);
@@ -119,13 +158,12 @@ const claim = (
         return mine;
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
-        const pid = holderOf(path);
-        // A dead worker thread leaves a LOCK of a living process: ours.
-        if (pid !== undefined && !(hasSocket && pid === process.pid)) throw locked(pid);
+        const pid = rival();
+        if (pid !== undefined) throw locked(pid);
         rmSync(path, { force: true });
       }
     }
-    throw locked(holderOf(path));
+    throw locked(rival());
   } finally {
     rmSync(draft, { force: true });
   }
@@ -142,9 +180,13 @@ const linkOrCopy = (draft: string, path: string): void => {
   }
 };
 
+const fieldsOf = (path: string): readonly string[] => (readOr(path) ?? '').trim().split(' ');
+
+const claimsPipe = (path: string): boolean => fieldsOf(path)[2] === HOLDS_PIPE;
+
 /** The process that wrote the lock, if it is alive and its pid was not reused. */
 const holderOf = (path: string): number | undefined => {
-  const [pid, start] = (readOr(path) ?? '').trim().split(' ');
+  const [pid, start] = fieldsOf(path);
   const holder = Number(pid);
   if (!Number.isInteger(holder) || holder <= 0) return undefined;
   try {

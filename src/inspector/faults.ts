@@ -167,6 +167,7 @@ export class Faults {
     if (fault.type !== 'add' && !known.includes(node)) {
       return `${node} is not a process of this cluster: there are ${known.join(', ')}`;
     }
+    if (fault.type === 'pause' && host.pauseRefusal !== undefined) return host.pauseRefusal;
     const asked: ProcessFault = { type: fault.type, node };
     if (node !== this.#self) return host.apply(asked, done);
     // Answers first: once killed or paused, this node could not.

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { NodeOptions } from './node-options.ts';
 
 export type TemporaryNodeOptions = Omit<NodeOptions, 'dataDir' | 'temporary'> & {
-  /** Starts empty, and deletes its data when it stops or the process exits. */
+  /** Starts empty, and deletes its data when it stops or, except on Windows, the process exits. */
   readonly temporary: true;
   readonly dataDir?: undefined;
 };
@@ -21,7 +21,15 @@ const remove = (directory: string): void => {
   rmSync(directory, { recursive: true, force: true });
 };
 
-const removeAll = (): void => directories.forEach(remove);
+const removeAll = (): void => {
+  for (const directory of directories) {
+    try {
+      remove(directory);
+    } catch {
+      // Windows deletes no open file, and an exiting process cannot wait for LMDB to close.
+    }
+  }
+};
 
 /** Throws RangeError if a `dataDir` is given, and whatever `start` throws. */
 export const startTemporary = async <Running extends { stop(): Promise<void> }>(

@@ -3,11 +3,14 @@
  * the system named in MOCKED_SYSTEM. LMDB's native code still runs on the real one.
  *
  * - `win32`: fsync (FlushFileBuffers) fails without write access, and so for every folder. Hard
- *   links fail as on exFAT.
+ *   links fail as on exFAT. There is no /proc, abstract sockets stand in for named pipes, SIGTERM
+ *   kills a child at once, and a directory with a LOCK cannot be deleted, since its files are open.
  * - `darwin`: each asynchronous fsync is reported on stdout.
  */
+import { ChildProcess } from 'node:child_process';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
+import { Server } from 'node:net';
 
 // Packages with native code choose their binary by the platform when they load.
 await import('lmdb');
@@ -20,7 +23,7 @@ const refuse = (code, call) => {
   throw Object.assign(new Error(`${code}: refused by the mock, ${call}`), { code });
 };
 
-const { openSync, fsync, fsyncSync } = fs;
+const { openSync, fsync, fsyncSync, readFileSync, rmSync } = fs;
 const { open } = fs.promises;
 const flagsOf = new Map();
 
@@ -33,6 +36,20 @@ if (system === 'win32') {
   fs.fsyncSync = (descriptor) =>
     flagsOf.get(descriptor) === 'r' ? refuse('EPERM', 'fsync') : fsyncSync(descriptor);
   fs.linkSync = () => refuse('EISDIR', 'link');
+  fs.readFileSync = (path, options) =>
+    String(path).startsWith('/proc/') ? refuse('ENOENT', 'open') : readFileSync(path, options);
+  fs.rmSync = (path, options) =>
+    fs.existsSync(`${path}/LOCK`) ? refuse('EBUSY', 'unlink') : rmSync(path, options);
+
+  const { listen } = Server.prototype;
+  Server.prototype.listen = function (where, ...rest) {
+    const isPipe = where?.path?.startsWith('\\\\.\\pipe\\');
+    return listen.call(this, isPipe ? { ...where, path: `\0${where.path}` } : where, ...rest);
+  };
+  const { kill } = ChildProcess.prototype;
+  ChildProcess.prototype.kill = function (signal = 'SIGTERM') {
+    return kill.call(this, signal === 'SIGTERM' ? 'SIGKILL' : signal);
+  };
 }
 
 if (system === 'darwin') {

@@ -14,6 +14,7 @@ import { durationIn, oneOf } from '../shared/flag-values.ts';
 import { asUsage, collect } from '../shared/settings.ts';
 import { LocalCluster } from './local-cluster.ts';
 import type { Seat } from './local-cluster.ts';
+import { shellWord } from './shell-word.ts';
 import { siteOfEachNode } from './site-sizes.ts';
 import { statusOf } from '../admin/operator.ts';
 import { printable } from '../shared/terminal.ts';
@@ -202,12 +203,9 @@ const programText = (): string => {
   return isInstalled ? 'npx coterie' : `node ${shellWord(path)}`;
 };
 
-const shellWord = (word: string): string =>
-  /^[\w.,:/-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
-
 const restartAdvice = (id: string, args: readonly string[], other: Seat): string =>
   `${id} has exited. To start it again, in another terminal:\n` +
-  `  ${programText()} ${args.map(shellWord).join(' ')}\n` +
+  `  ${programText()} ${args.map((arg) => shellWord(arg)).join(' ')}\n` +
   `Meanwhile use --url ${other.url}, and the inspector at ${other.inspector}\n`;
 
 const announce = (seats: readonly Member[], { json }: ClusterFlags): void => {

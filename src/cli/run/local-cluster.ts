@@ -101,7 +101,9 @@ export class LocalCluster {
     for (const { process: child, state } of this.#seats) {
       // A paused process heeds SIGTERM only once it goes on.
       if (state === 'paused') child?.kill('SIGCONT');
-      child?.kill(signal);
+      // On Windows every signal kills, but a running node also drains when its channel closes.
+      if (signal === 'SIGTERM' && state === 'running' && child?.connected) child.disconnect();
+      else child?.kill(signal);
     }
     this.#tellIfGone();
   }

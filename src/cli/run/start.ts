@@ -119,10 +119,16 @@ const parentAsHost = (): 'allowed' | ProcessHost => {
   process.channel?.unref();
   return {
     apply: (fault, done) => {
-      process.send?.({ fault });
+      if (!process.connected) return 'coterie cluster is stopping';
+      // Without a callback, a channel that has just closed would end the process.
+      process.send?.({ fault }, () => undefined);
       waiting.push(done);
       return undefined;
     },
+    pauseRefusal:
+      process.platform === 'win32'
+        ? 'Windows has no signal that pauses a process: kill the node, or cut its links'
+        : undefined,
     states: () => states,
     cutSites: () => cut,
   };

@@ -245,6 +245,8 @@ export type ProcessHost = {
   states(): readonly ProcessState[];
   /** A host without it is given no faults of sites. */
   cutSites?(): readonly string[];
+  /** Why this host cannot pause a process, if it cannot. */
+  readonly pauseRefusal?: string | undefined;
 };
 
 export type Fault =
