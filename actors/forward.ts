@@ -10,7 +10,7 @@
  */
 import { assign, setup } from 'xstate';
 import type { NodeId } from '../src/core/base/ids.ts';
-import { ERROR_KINDS } from '../src/core/base/errors.ts';
+import { ERROR_KINDS, combinedRefusal } from '../src/core/base/errors.ts';
 import type { FailedReply, PutCommand, PutReply, RequestId } from '../src/wire/peer-messages.ts';
 
 export type ForwardEvent =
@@ -87,7 +87,7 @@ export const forwardMachine = setup({
         : [...context.refused, event.node],
       lastFailure:
         event.type === 'put.answered' && event.reply.type === 'failed'
-          ? event.reply
+          ? combinedRefusal(context.lastFailure, event.reply)
           : context.lastFailure,
     })),
     recordLoss: assign(({ context, event }) => ({ lost: [...context.lost, event.node] })),

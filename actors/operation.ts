@@ -12,7 +12,7 @@
  */
 import { assign, setup } from 'xstate';
 import type { Deadline } from '../src/core/base/deadline.ts';
-import { marksOf } from '../src/core/base/errors.ts';
+import { combinedRefusal, marksOf } from '../src/core/base/errors.ts';
 import type { ErrorCode } from '../src/core/base/errors.ts';
 import type { Key, NodeId } from '../src/core/base/ids.ts';
 import { isOvertaken } from '../src/core/datatypes/stamped-set.ts';
@@ -133,7 +133,8 @@ const attemptsAfter = (context: OperationContext, event: OperationEvent): Attemp
   }
   const isRefused = marksOf(reply.code, reply.details).outcome === 'refused';
   if (!isRefused || !PASSED_OVER.has(reply.code)) return undefined;
-  return { ...attempts, passedOver: [...attempts.passedOver, node], refusal: reply };
+  const refusal = combinedRefusal(attempts.refusal, reply);
+  return { ...attempts, passedOver: [...attempts.passedOver, node], refusal };
 };
 
 const unknown = (code: ErrorCode, { node }: Route): FailedReply => ({

@@ -415,7 +415,7 @@ export class Node {
       // This comes after the hand-over of its keys, which slow clients must not delay.
       drain: (done) => this.clientPort.close(done),
       on: {
-        stopped: () => this.clientPort.cancelWait(),
+        stopped: () => this.clientPort.stop(),
         housekeeping: () => {
           if (this.#state !== 'draining' && this.#state !== 'stopped') this.#departure.step();
         },

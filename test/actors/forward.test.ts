@@ -78,6 +78,18 @@ forwards('a refusal of all is a refusal, whoever goes afterwards', () => {
   assert.deepEqual(log, ['a attempt 1', 'b attempt 1'], 'nobody wrote it');
 });
 
+forwards('a full disk invites a retry only if another node refused for another reason', () => {
+  const full: PutReply = { ...overloaded, code: 'INSUFFICIENT_STORAGE' };
+  const afterFull = (first: PutReply) => {
+    const { actor, replies } = coordinator();
+    actor.send({ type: 'put.answered', node: a, reply: first });
+    actor.send({ type: 'put.answered', node: b, reply: full });
+    return replies;
+  };
+  assert.deepEqual(afterFull(full), [full]);
+  assert.deepEqual(afterFull(overloaded), [{ ...full, details: { retryAfterMs: 100 } }]);
+});
+
 forwards('what may have been written is told as it is, and nobody else is asked', () => {
   const { actor, log, replies } = coordinator();
   const unknown: PutReply = {

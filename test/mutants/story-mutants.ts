@@ -646,6 +646,33 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     story: ['test/live/deploy', 'crosses the stop'],
   },
   {
+    name: 'DRAINED with a request in flight (D6)',
+    changes: [['src/node/clients/client-api/client-session', 'if (!this.isIdle)', 'if (false)']],
+    story: ['test/node/clients/client-api/client-port', 'says DRAINED only'],
+  },
+  {
+    name: 'a request that begins after DRAINED (D6)',
+    changes: [
+      [
+        'src/node/clients/client-api/client-session',
+        '}); this.#close(CLIENT_CLOSE.stopped,',
+        '}); this.#connection.close(CLIENT_CLOSE.stopped,',
+      ],
+    ],
+    story: ['test/node/clients/client-api/client-port', 'nothing after DRAINED'],
+  },
+  {
+    name: 'a client that takes the close code for DRAINED (D6)',
+    changes: [
+      [
+        'src/client/transport/node-connection',
+        'answered(answer);',
+        'answered(code === 1001 ? NOT_BEGUN : answer);',
+      ],
+    ],
+    story: ['test/client/transport/connections', 'the close code 1001'],
+  },
+  {
     name: 'a stop that destroys replies on their way (D6)',
     changes: [['src/adapters/tcp-listener', 'Math.max(withinMs, limits.closeTimeoutMs)', '500']],
     story: ['test/live/deploy', 'reads late'],

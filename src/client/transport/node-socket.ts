@@ -3,7 +3,7 @@ import { hash, randomBytes, randomInt } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import type { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
-import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from 'node:timers';
+import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
 import * as library from 'ws';
 import type { ClientOptions } from 'ws';
 import { bytesOfString } from '../../core/base/ids.ts';
@@ -67,18 +67,26 @@ const socketsWith = (options: ClientOptions): Sockets => ({
       corked.cork();
       setImmediate(() => corked.uncork());
     };
+    const beatLater = (): void => {
+      if (ws.readyState !== WebSocket.CLOSED) heartbeat = setTimeout(beat, HEARTBEAT_MS);
+    };
+    const beat = (): void => {
+      const bytesRead = socket?.bytesRead ?? 0;
+      silentBeats = heard || bytesRead !== read ? 0 : silentBeats + 1;
+      read = bytesRead;
+      // After a long pause of our own, the pong may still be unread: look once more.
+      if (silentBeats > Math.min(BEATS_MAX, (sent - arrived) / BEAT_BYTES)) {
+        return void setImmediate(() => (heard ? beatLater() : ws.terminate()));
+      }
+      heard = false;
+      // If the node has closed, a second write would fail before its last frames are read.
+      gather();
+      ws.ping(String(sent));
+      // The program may block before the ping is written, so the node's time counts from then.
+      setImmediate(beatLater);
+    };
     ws.on('open', () => {
-      heartbeat = setInterval(() => {
-        const bytesRead = socket?.bytesRead ?? 0;
-        silentBeats = heard || bytesRead !== read ? 0 : silentBeats + 1;
-        read = bytesRead;
-        // After a long pause of our own, the pong may still be unread: look once more.
-        if (silentBeats > Math.min(BEATS_MAX, (sent - arrived) / BEAT_BYTES)) {
-          return void setImmediate(() => heard || ws.terminate());
-        }
-        heard = false;
-        ws.ping(String(sent));
-      }, HEARTBEAT_MS);
+      beatLater();
       events.opened();
     });
     ws.on('pong', (data) => {
@@ -92,7 +100,7 @@ const socketsWith = (options: ClientOptions): Sockets => ({
     // Without a listener one malformed frame would end the process. `close` follows.
     ws.on('error', (error) => (failure = failureOf(address, error)));
     ws.on('close', (code, reason) => {
-      clearInterval(heartbeat);
+      clearTimeout(heartbeat);
       events.closed(code, failure === '' ? reason.toString() : failure);
     });
     return {

@@ -13,7 +13,7 @@
  * open, the failure of another ends nothing. What has no put id is retried only after a refusal.
  * Only a strong key can refuse all tries at once, and then says `agreed` (S5).
  */
-import { CoterieError } from '../../core/base/errors.ts';
+import { CoterieError, needsDiskSpace } from '../../core/base/errors.ts';
 import type { ErrorDetails } from '../../core/base/errors.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
@@ -140,6 +140,8 @@ class Operation {
   #budgeted = false;
   /** Whether the last try had a put id. */
   #hasId = false;
+  /** The nodes that found no disk space for the write. */
+  #full: readonly NodeId[] | undefined;
   #last: CoterieError | undefined;
   /** The newest failure after which the write may have happened. */
   #unknown: CoterieError | undefined;
@@ -179,12 +181,12 @@ class Operation {
     return this.#open.some(({ isSent }) => isSent);
   }
 
-  /** `silent`: the nodes of the tries that stay open. */
-  #try(silent?: readonly NodeId[]): void {
+  /** `avoided`: the nodes of the tries that stay open, or those without disk space. */
+  #try(avoided?: readonly NodeId[]): void {
     this.#state = 'trying';
     const { transport } = this.#parts;
     const { part, key } = this.#plan;
-    const one: Try = { call: undefined, isSent: false, isSpeculative: silent !== undefined };
+    const one: Try = { call: undefined, isSent: false, isSpeculative: this.#open.length > 0 };
     this.#open = [...this.#open, one];
     one.call = transport.request(
       () => this.#build(one),
@@ -195,7 +197,7 @@ class Operation {
           part(answer);
         }),
       key,
-      silent,
+      avoided,
     );
   }
 
@@ -265,12 +267,12 @@ class Operation {
     if (this.#plan.isUnrepeatable && !this.#hasId && this.#unknown)
       return this.#fail(this.#unknown);
     if (ending.type === 'full') return this.#crowded(ending.waiting);
-    if (ending.type === 'replied') return this.#failed(error!);
+    if (ending.type === 'replied') return this.#failed(error!, one.call);
     if (error !== undefined && this.#plan.tries === 'one') return this.#fail(error);
     this.#rest(0, 'free');
   }
 
-  #failed(error: CoterieError): void {
+  #failed(error: CoterieError, call?: Call): void {
     const { code, details } = error;
     this.#last = error;
     if (error.outcome === 'unknown') this.#unknown = error;
@@ -289,8 +291,20 @@ class Operation {
     if (retryable !== true || this.#failures > most) {
       return this.#fail(this.#withEarlier(error));
     }
+    const { key } = this.#plan;
+    if (key !== undefined && needsDiskSpace(error)) return this.#tryOtherOwner(key, error, call);
     this.#parts.events.emit({ type: 'retrying', attempt: this.#sent, code });
     this.#rest(isAskedBack ? retryAfterMs : 0, 'budgeted');
+  }
+
+  /** The node has tried the peers that it reaches, but another owner may reach others (A14). */
+  #tryOtherOwner(key: Key, error: CoterieError, call: Call | undefined): void {
+    const { transport, events } = this.#parts;
+    this.#full = [...(this.#full ?? []), ...(call?.asked?.() ?? [])];
+    if (!transport.hasOtherOwner?.(key, this.#full)) return this.#fail(this.#withEarlier(error));
+    const attempt = this.#sent;
+    this.#try(this.#full);
+    events.emit({ type: 'retrying', attempt, code: error.code });
   }
 
   /** A retry after a lost connection is free: that try cost no node a request. */

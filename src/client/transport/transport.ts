@@ -24,7 +24,8 @@ export type Transport = {
    * Calls `build` at most once, when the request is about to be sent: until then nothing has left
    * this process. Calls `ended` once, perhaps within this call, unless cancelled first; a request
    * for many keys calls `part` with each answer before that. `key` is set for a get or put of one.
-   * `silent` are nodes that still owe an answer to the same request: it waits for another one.
+   * `silent` are nodes that still owe an answer to the same request, or have no disk space for it:
+   * it waits for another one.
    */
   request(
     build: () => HandledRequest,
@@ -33,6 +34,8 @@ export type Transport = {
     key?: Key,
     silent?: readonly NodeId[],
   ): Call;
+  /** Whether a request for `key` could be sent now to an owner that is not among `asked`. */
+  hasOtherOwner?(key: Key, asked: readonly NodeId[]): boolean;
   /** Why nothing can be sent, in words; undefined if requests only wait for their turn. */
   problem(): string | undefined;
   /** By what the nodes have told so far: false for every key until one has answered. */

@@ -102,6 +102,18 @@ export const marksOf = (code: ErrorCode, { outcome: said }: ErrorDetails): Error
   return said === 'refused' || said === 'unknown' ? { ...kind, outcome: said } : kind;
 };
 
+type Failure = { readonly code: ErrorCode; readonly details: ErrorDetails };
+
+/** Whether only more disk space can help, so that a retry at the same node is futile (RULES A14). */
+export const needsDiskSpace = ({ code, details }: Failure): boolean =>
+  code === 'INSUFFICIENT_STORAGE' && details['retryAfterMs'] === undefined;
+
+/** Combines the refusals of two nodes. A full disk must not hide that the other may soon accept. */
+export const combinedRefusal = <F extends Failure>(earlier: F | undefined, latest: F): F =>
+  needsDiskSpace(latest) && earlier !== undefined && !needsDiskSpace(earlier)
+    ? { ...latest, details: { ...latest.details, retryAfterMs: 100 } }
+    : latest;
+
 /** Ends a total switch; reached only if a value is not of its type. */
 export const unreachable = (value: never): never => {
   throw new Error(`unreachable: ${JSON.stringify(value)}`);

@@ -292,6 +292,66 @@ connections('moves when its node goes away, and hears out what is in flight ther
   assert.equal(dialled[0]!.state, 'closed');
 });
 
+connections('retries an unanswered increment elsewhere after DRAINED', async () => {
+  const { client, clock, dialled } = world();
+  const counted = client.increment('n');
+  await clock.advance(0);
+  dialled[0]!.say(0, { type: 'drained' });
+  await clock.advance(200);
+  answer(dialled[1], { type: 'operated', results: [1n], node: 'b' });
+  assert.deepEqual([await counted, dialled[0]!.state], [1, 'closed']);
+});
+
+connections('takes neither GOING_AWAY nor the close code 1001 for DRAINED', async () => {
+  const { client, clock, dialled } = world();
+  const counted = errorOf(client.increment('n'));
+  await clock.advance(0);
+  dialled[0]!.say(0, { type: 'going-away' });
+  dialled[0]!.events.closed(1001, 'going away');
+  await clock.advance(6000);
+  const { code, outcome } = await counted;
+  assert.deepEqual([code, outcome, dialled[1]!.heard], ['CONNECTION_LOST', 'unknown', []]);
+});
+
+connections('DRAINED refuses one attempt, and leaves an earlier one unknown', async () => {
+  const { client, clock, dialled } = world(undefined, { retriesMax: 0 });
+  const retried = errorOf(client.put('a', 'x'));
+  await clock.advance(0);
+  dialled[0]!.events.closed(1006, '');
+  const fresh = errorOf(client.put('b', 'x'));
+  await clock.advance(200);
+  dialled[1]!.say(0, { type: 'drained' });
+  const errors = await Promise.all([retried, fresh]);
+  assert.deepEqual(
+    errors.map(({ code, outcome }) => `${code} ${outcome}`),
+    ['GOING_AWAY unknown', 'GOING_AWAY refused'],
+  );
+});
+
+connections('full disks end a write at once, and an earlier attempt stays unknown', async () => {
+  const { client, clock, dialled } = world();
+  const retried = errorOf(client.put('a', 'x'));
+  await clock.advance(0);
+  dialled[0]!.events.closed(1006, '');
+  const fresh = errorOf(client.increment('b'));
+  await clock.advance(200);
+  for (const { id } of dialled[1]!.heard.splice(0))
+    dialled[1]!.say(id, failed('INSUFFICIENT_STORAGE'));
+  await clock.advance(6000);
+  assert.deepEqual(dialled[1]!.heard, []);
+  assert.deepEqual([(await retried).outcome, (await fresh).outcome], ['unknown', 'refused']);
+});
+
+connections('retries despite a full disk if the node says when', async () => {
+  const { client, clock, dialled } = world();
+  const putting = client.put('a', 'x');
+  await clock.advance(0);
+  answer(dialled[0], failed('INSUFFICIENT_STORAGE', { retryAfterMs: 100 }));
+  await clock.advance(200);
+  answer(dialled[0], APPLIED);
+  assert.equal((await putting).acks.length, 2);
+});
+
 connections('has left a node that goes away once nobody waits for its answers', async () => {
   const { client: store, clock, dialled } = world();
   const unwanted = new AbortController();

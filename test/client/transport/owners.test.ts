@@ -15,10 +15,11 @@ const NODES = ['a', 'b', 'c'];
 const acquainted = async (
   owned: readonly number[] = [1, 2],
   gets: 'owner' | 'client' = 'owner',
+  retriesMax = 0,
 ) => {
   const made = world(
     ['ws://a:1'],
-    { retriesMax: 0 },
+    { retriesMax },
     (seeds, options) =>
       new RingTransport(seeds, { ...options, md5: () => new Uint8Array(16), gets }),
   );
@@ -69,6 +70,25 @@ owners('a put goes where the key was read, and elsewhere once it failed there', 
   await clock.advance(0);
   answer(side('b'), APPLIED);
   await again;
+});
+
+owners('with full disks, a write goes to each connected owner once, without a pause', async () => {
+  const { store, side, asked, clock } = await acquainted([1, 2], 'owner', 10);
+  for (const last of [failed('INSUFFICIENT_STORAGE'), APPLIED]) {
+    const [a, b, c] = asked();
+    let outcome;
+    store.put('cart', 'bread').then(
+      () => (outcome = 'applied'),
+      (error) => (outcome = error.outcome),
+    );
+    answer(side('b'), failed('INSUFFICIENT_STORAGE'));
+    answer(side('c'), last);
+    await clock.advance(0);
+    assert.deepEqual(
+      [outcome, asked()],
+      [last === APPLIED ? 'applied' : 'refused', [a, b + 1, c + 1]],
+    );
+  }
 });
 
 owners('an owner that lets every request run out of time is left alone, and said so', async () => {

@@ -650,6 +650,31 @@ port('tells everyone that it goes away, refuses what is new and answers what is 
   assert.deepEqual(short(waiting.inbox), ['1 welcome', '0 going-away']);
 });
 
+port('says DRAINED only where every request that began has its answer', () => {
+  const { greeted, connect, handled, clientPort } = world();
+  const [answered, unanswered, stranger] = [greeted(), greeted(), connect()];
+  answered.say(10, GET);
+  unanswered.say(10, GET);
+  clientPort.announceGoingAway();
+  handled[0]!.reply(VALUE);
+  clientPort.stop();
+  assert.deepEqual(short(answered.inbox), ['0 going-away', '10 value', '0 drained']);
+  assert.deepEqual(short(unanswered.inbox), ['0 going-away']);
+  assert.deepEqual(stranger.inbox, []);
+});
+
+port('decodes nothing after DRAINED, not even input that had arrived before', () => {
+  const { greeted, handled, clientPort } = world();
+  const { say, arrive, events, inbox, state } = greeted();
+  clientPort.announceGoingAway();
+  arrive(encodeClientRequest(10, { type: 'status' }));
+  clientPort.stop();
+  say(11, { type: 'status' });
+  events.closed(1001, '');
+  assert.deepEqual(handled, []);
+  assert.deepEqual([short(inbox), state.end], [['0 going-away', '0 drained'], 'closed 1001']);
+});
+
 port('sends clients away to connect anew once the time that WELCOME told has changed', () => {
   const { greeted, clientPort, clock } = world();
   const { inbox } = greeted();
