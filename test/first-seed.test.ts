@@ -8,6 +8,7 @@ import { ROOT } from './release/build.ts';
 import { suite } from './suite.ts';
 
 const seeds = suite('the first seed of CI');
+const onLinux = seeds.onLinux('the script needs the tools of Debian, where CI runs');
 
 const seedOf = (changes) => {
   const cwd = mkdtempSync(join(tmpdir(), 'coterie-seed-'));
@@ -22,9 +23,7 @@ const seedOf = (changes) => {
   }
 };
 
-seeds('changes with the code, and not with pages or tests', () => {
-  // The script needs the tools of Debian, where CI runs.
-  if (process.platform !== 'linux') return;
+onLinux('changes with the code, and not with pages or tests', () => {
   const seed = seedOf({});
   assert.match(seed, /^\d+\n$/);
   assert.equal(

@@ -3,7 +3,7 @@ import * as assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
+import { delimiter, dirname, join, sep } from 'node:path';
 import { ROOT } from './release/build.ts';
 import { suite } from './suite.ts';
 
@@ -24,7 +24,10 @@ const builtProject = () => {
     fs.writeFileSync(join(cwd, path), text);
   };
   const outputs = () =>
-    fs.readdirSync(dist, { recursive: true }).filter((it) => fs.statSync(join(dist, it)).isFile());
+    fs
+      .readdirSync(dist, { recursive: true })
+      .filter((it) => fs.statSync(join(dist, it)).isFile())
+      .map((path) => path.replaceAll(sep, '/'));
   const PATH = join(ROOT, 'node_modules/.bin') + delimiter + process.env.PATH;
   /** Returns the files that were written, or `failed`. */
   const build = (...steps) => {
@@ -33,8 +36,9 @@ const builtProject = () => {
     if (spawnSync(process.execPath, args, { cwd, env: { PATH } }).status !== 0) return 'failed';
     return outputs().filter((path) => fs.statSync(join(dist, path)).mtimeMs > 0);
   };
-  fs.symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'));
-  write('tsconfig.json', fs.readFileSync(join(ROOT, 'tsconfig.json')));
+  const settings = JSON.parse(fs.readFileSync(join(ROOT, 'tsconfig.json'), 'utf8'));
+  settings.compilerOptions.typeRoots = [join(ROOT, 'node_modules/@types')];
+  write('tsconfig.json', JSON.stringify(settings));
   write('package.json', '{ "type": "module" }');
   write('src/inspector/build/page.ts', writerOf('dist/src/inspector/page/page.js'));
   write('src/build/bundles.ts', writerOf('dist/client/coterie.js', 'dist/src/bundle/command.js'));

@@ -1,12 +1,11 @@
 /** The layout: which folder may import which, and that the tests lie where their subjects do. */
 import * as assert from 'node:assert/strict';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { existsSync, readFileSync } from 'node:fs';
+import { basename, dirname, join, posix } from 'node:path';
+import { ROOT, pathsIn } from './checkout.ts';
 import { suite } from './suite.ts';
 
 const layout = suite('the layout');
-const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
 /** Each top folder, with the top folders and packages that it may import. */
 const LAYERS = {
@@ -57,10 +56,7 @@ const ORDER = {
   cli: 'shared data admin import backup run .',
 };
 
-const filesIn = (folder) =>
-  readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
-    .filter((path) => /\.tsx?$/.test(path))
-    .map((path) => join(folder, path));
+const filesIn = (folder) => pathsIn(folder).filter((path) => /\.tsx?$/.test(path));
 
 const IMPORT = /(?:^|\n)\s*(?:import|export)\b[^'";]*?from '([^']+)'|import\('([^']+)'\)/g;
 
@@ -72,7 +68,7 @@ const imports = sources.flatMap((from) =>
     const name = match[1] ?? match[2];
     const isFile = name.startsWith('.');
     const isValue = match[1] !== undefined && !/^\s*\w+ type /.test(match[0]);
-    return { from, isValue, isFile, to: isFile ? join(dirname(from), name) : name };
+    return { from, isValue, isFile, to: isFile ? posix.join(dirname(from), name) : name };
   }),
 );
 

@@ -1,17 +1,16 @@
 /** The manual's index and references stay complete. Links are in tidy.test.ts. */
 import * as assert from 'node:assert/strict';
-import { readFileSync, readdirSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { readFileSync } from 'node:fs';
+import { dirname, join, posix } from 'node:path';
 import { programFor } from '../src/cli/program.ts';
 import { Client } from '../src/client/api/client.ts';
 import { CounterHandle, Handle, MapHandle, SetHandle } from '../src/client/handles/handles.ts';
 import { ListHandle, SortedSetHandle } from '../src/client/handles/ordered-handles.ts';
+import { ROOT, pathsIn } from './checkout.ts';
 import { MONITORING_PAGE, currentMonitoringPage } from './metrics-table.ts';
 import { suite } from './suite.ts';
 
 const manual = suite('the manual');
-const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** Where releases had these pages of src/docs. */
 const MOVED = {
   'src/node/CONFIGURATION.md': 'settings.md',
@@ -20,10 +19,7 @@ const MOVED = {
 };
 
 const read = (path) => readFileSync(join(ROOT, path), 'utf8');
-const filesIn = (folder, ending) =>
-  readdirSync(join(ROOT, folder), { recursive: folder !== '.' })
-    .filter((path) => path.endsWith(ending))
-    .map((path) => join(folder, path));
+const filesIn = (folder, ending) => pathsIn(folder).filter((path) => path.endsWith(ending));
 const pages = ['.', 'actors', 'bench', 'src', 'test'].flatMap((each) => filesIn(each, '.md'));
 
 /** Those of `names` that `page` shows nowhere as code. */
@@ -44,7 +40,7 @@ manual('the README leads to the index, and the index to every page', () => {
     'README.md',
     index,
     ...Object.keys(MOVED),
-    ...links.map(([, path]) => join(dirname(index), path)),
+    ...links.map(([, path]) => posix.join(dirname(index), path)),
   ];
   const unlisted = pages.filter((page) => !listed.includes(page));
   assert.deepEqual(unlisted, []);

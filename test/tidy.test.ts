@@ -1,17 +1,13 @@
 /** The house rules: what stays outside the adapters. Who may import whom is in layout.test.ts. */
 import * as assert from 'node:assert/strict';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname, join, posix } from 'node:path';
+import { ROOT, pathsIn } from './checkout.ts';
 import { suite } from './suite.ts';
 
 const tidy = suite('the house');
-const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-const under = (folder: string): string[] =>
-  readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
-    .filter((path) => /\.tsx?$/.test(path) && !path.includes('node_modules'))
-    .map((path) => join(folder, path));
+const under = (folder: string): string[] => pathsIn(folder).filter((path) => /\.tsx?$/.test(path));
 
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 
@@ -65,11 +61,7 @@ tidy('actors neither await nor wrap promises, and nobody casts to any', () => {
 });
 
 const filesEndingIn = (ending: RegExp): string[] =>
-  ['.', 'actors', 'bench', 'src', 'test'].flatMap((folder) =>
-    readdirSync(join(ROOT, folder), { recursive: folder !== '.', encoding: 'utf8' })
-      .filter((path) => ending.test(path) && !path.includes('node_modules'))
-      .map((path) => join(folder, path)),
-  );
+  ['.', 'actors', 'bench', 'src', 'test'].flatMap(pathsIn).filter((path) => ending.test(path));
 
 const documents = filesEndingIn(/\.md$/);
 
@@ -95,7 +87,7 @@ tidy('documents lead to places that are there', () => {
   const broken = documents.flatMap((document) =>
     [...read(document).matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]+))?\)/g)].flatMap((link) => {
       const [, path = '', anchor] = link;
-      const target = path === '' ? document : join(dirname(document), path);
+      const target = path === '' ? document : posix.join(dirname(document), path);
       return isThere(target, anchor) ? [] : [`${document}: ${link[0]}`];
     }),
   );

@@ -1,4 +1,5 @@
 # Runs the stages of .ci/run side by side: the gate for each push, and the full run each week.
+# Also runs the README's test command on macOS and Windows.
 name: CI
 
 on:
@@ -38,3 +39,18 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: npm install --global npm@11
       - run: .ci/run ${{ matrix.tier == 'full' && 'full' || '' }} ${{ matrix.stage }}
+
+  other-systems:
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
+      - run: npm ci
+      - run: npm test

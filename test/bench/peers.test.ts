@@ -113,7 +113,9 @@ peers('the table of commands needs their generator, and takes its rates', async 
 });
 
 const others = CASES.filter(({ system }) => system.name !== 'coterie' && !system.missing());
-(others.length > 0 ? peers : peers.skip)('the others answer as their cases promise', async () => {
+const withOthers = peers.skipIf(others.length === 0, 'no other system is installed');
+
+withOthers('the others answer as their cases promise', async () => {
   const { code, output, result } = await run(others.map(({ name }) => name));
   assert.equal(code, 0, output);
   assert.equal(result.rows.length + result.skipped.length, others.length * 2);

@@ -21,19 +21,31 @@ import {
   lockDataDirectory,
 } from '../../src/adapters/data-lock.ts';
 import type { DataDirectoryProblem } from '../../src/adapters/data-lock.ts';
+import { NO_ULIMIT, commandFor } from '../program.ts';
 import { suite } from '../suite.ts';
 
 const lock = suite('data directory lock');
 
-const inFolder = (claim: string, body: (dir: string) => Promise<void> | void): void =>
-  lock(claim, async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'coterie-lock-'));
-    try {
-      await body(join(folder, 'data'));
-    } finally {
-      rmSync(folder, { recursive: true, force: true });
-    }
-  });
+const inFolderOf =
+  (add) =>
+  (claim: string, body: (dir: string) => Promise<void> | void): void =>
+    add(claim, async () => {
+      const folder = mkdtempSync(join(tmpdir(), 'coterie-lock-'));
+      try {
+        await body(join(folder, 'data'));
+      } finally {
+        rmSync(folder, { recursive: true, force: true });
+      }
+    });
+
+const inFolder = inFolderOf(lock);
+const withUlimit = inFolderOf(lock.onUnix(NO_ULIMIT));
+const withSocket = inFolderOf(
+  lock.skipIf(
+    !['linux', 'win32'].includes(process.platform),
+    'it needs an abstract socket or a named pipe',
+  ),
+);
 
 const refusal = (dir: string): DataDirectoryError => {
   try {
@@ -47,25 +59,18 @@ const refusal = (dir: string): DataDirectoryError => {
 
 const ADAPTER = new URL('../../src/adapters/data-lock.js', import.meta.url).href;
 
-/**
- * A process that tries to lock `dir`, says how that went, and holds it until it is ended. `limits`: a
- * line of the shell before it begins.
- */
-const contender = (dir: string, limits = ''): ChildProcess =>
+/** A process that tries to lock `dir`, says how that went, and holds it until it is ended. */
+const contender = (dir: string, fileBlocksMax?: number): ChildProcess =>
   spawn(
-    'sh',
-    [
-      ...['-c', `${limits} exec "$0" "$@"`, process.execPath],
-      '--input-type=module',
-      '-e',
+    ...commandFor(
       `import { lockDataDirectory } from '${ADAPTER}';
        process.on('message', () => {
-         try { lockDataDirectory(process.argv[1]); process.send({ type: 'has it' }); }
+         try { lockDataDirectory(${JSON.stringify(dir)}); process.send({ type: 'has it' }); }
          catch (error) { process.send(error.problem ?? { type: String(error) }); }
        });
        process.send('ready');`,
-      dir,
-    ],
+      fileBlocksMax,
+    ),
     { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] },
   );
 
@@ -111,7 +116,7 @@ inFolder('unlocking twice does not take the lock from the next holder', (dir) =>
 
 inFolder('a symbolic link is no second door', (dir) => {
   const unlock = lockDataDirectory(dir);
-  symlinkSync(dir, `${dir}-too`);
+  symlinkSync(dir, `${dir}-too`, 'junction');
   assert.equal(refusal(`${dir}-too`).problem.type, 'locked');
   unlock();
 });
@@ -152,7 +157,7 @@ inFolder('a killed process counts as the holder until its lock is free', async (
   }
 });
 
-inFolder('of many that rush for what a dead process left, one gets it', async (dir) => {
+withSocket('of many that rush for what a dead process left, one gets it', async (dir) => {
   mkdirSync(dir);
   writeFileSync(join(dir, 'LOCK'), '4194303 1\n');
   const rivals = Array.from({ length: 5 }, () => contender(dir));
@@ -179,7 +184,17 @@ inFolder('a LOCK of a dead process, of a reused pid, or of no sense is overcome'
   }
 });
 
-inFolder('what a worker thread held is free when it has died', async (dir) => {
+withSocket('a LOCK is overcome when another program has got its pid', (dir) => {
+  const path = join(dir, 'LOCK');
+  const unlock = lockDataDirectory(dir);
+  const left = readFileSync(path, 'utf8');
+  unlock();
+  writeFileSync(path, left.replace(/^\d+/, String(process.ppid)));
+  assert.equal(holderOfDataDirectory(dir), undefined);
+  lockDataDirectory(dir)();
+});
+
+withSocket('what a worker thread held is free when it has died', async (dir) => {
   const code = `import('${ADAPTER}').then(({ lockDataDirectory }) => {
     lockDataDirectory(${JSON.stringify(dir)});
     throw new Error('a bug');
@@ -191,8 +206,8 @@ inFolder('what a worker thread held is free when it has died', async (dir) => {
   lockDataDirectory(dir)();
 });
 
-inFolder('a disk that is full keeps nothing of a lock that was in vain', async (dir) => {
-  const child = contender(dir, 'ulimit -f 0;');
+withUlimit('a disk that is full keeps nothing of a lock that was in vain', async (dir) => {
+  const child = contender(dir, 0);
   try {
     await message(child);
     assert.equal((await verdict(child)).type, 'unusable');

@@ -20,19 +20,26 @@ import { CommitQueue } from '../../src/adapters/commit-queue.ts';
 import { DataDirectoryError } from '../../src/adapters/data-lock.ts';
 import { openLmdbStorage } from '../../src/adapters/lmdb-storage.ts';
 import type { Storage, StorageOp } from '../../src/ports/storage.ts';
+import { NO_ULIMIT, commandFor } from '../program.ts';
 import { suite } from '../suite.ts';
+import { pageBytesOf } from './lmdb-page-size.ts';
 
 const files = suite('the data file');
 
-const inFolder = (claim: string, body: (dir: string, path: string) => Promise<void>): void =>
-  files(claim, async () => {
-    const dir = mkdtempSync(join(tmpdir(), 'coterie-file-'));
-    try {
-      await body(dir, join(dir, 'coterie.mdb'));
-    } finally {
-      rmSync(dir, { recursive: true, force: true });
-    }
-  });
+const inFolderOf =
+  (add) =>
+  (claim: string, body: (dir: string, path: string) => Promise<void>): void =>
+    add(claim, async () => {
+      const dir = mkdtempSync(join(tmpdir(), 'coterie-file-'));
+      try {
+        await body(dir, join(dir, 'coterie.mdb'));
+      } finally {
+        rmSync(dir, { recursive: true, force: true });
+      }
+    });
+
+const inFolder = inFolderOf(files);
+const withUlimit = inFolderOf(files.onUnix(NO_ULIMIT));
 
 const problemOf = (dir: string): string => {
   try {
@@ -61,14 +68,23 @@ const make = async (dir: string, commits: readonly (readonly StorageOp[])[]): Pr
   const storage = openLmdbStorage(dir);
   for (const ops of commits) await new Promise((resolve) => storage.commit(ops, resolve));
   await closed(storage);
+  if (process.platform === 'win32') trimUnwritten(join(dir, 'coterie.mdb'));
+};
+
+/** Windows extends a file when pages are mapped, and other systems when they are written. */
+const trimUnwritten = (path: string): void => {
+  const [file, blank] = [readFileSync(path), Buffer.alloc(pageBytesOf(path))];
+  let end = file.length;
+  while (file.subarray(end - blank.length, end).equals(blank)) end -= blank.length;
+  truncateSync(path, end);
 };
 
 /** Damage by name: what it does to an intact file. */
 const DAMAGE: Readonly<Record<string, (path: string) => void>> = {
   'text instead of data': (path) => writeFileSync(path, 'these are my notes\n'.repeat(1000)),
   'a few bytes only': (path) => truncateSync(path, 100),
-  'the second meta page missing': (path) => truncateSync(path, 4096),
-  'cut after the meta pages': (path) => truncateSync(path, 8192),
+  'the second meta page missing': (path) => truncateSync(path, pageBytesOf(path)),
+  'cut after the meta pages': (path) => truncateSync(path, 2 * pageBytesOf(path)),
   'cut by half': (path) => truncateSync(path, statSync(path).size / 2),
   'cut by a tenth': (path) => truncateSync(path, Math.floor(statSync(path).size * 0.9)),
   'another format version': (path) => {
@@ -157,7 +173,7 @@ inFolder('a file is refused if a leaf is missing below a root that is there', as
     times(1000, (n) => put(n, 500)),
     ...small,
   ]);
-  truncateSync(path, statSync(path).size - 3 * 4096);
+  truncateSync(path, statSync(path).size - 3 * pageBytesOf(path));
   assert.equal(problemOf(dir), 'corrupt');
 });
 
@@ -177,11 +193,11 @@ inFolder(
   'where only a value was cut there are zeros, for its checksum to tell',
   async (dir, path) => {
     // Free pages in front take what is small: the value comes last.
-    await make(dir, [...times(20, () => put(1, 100)).map((op) => [op]), [put(1, 40_000)]]);
-    truncateSync(path, statSync(path).size - 10_000);
+    await make(dir, [...times(20, () => put(1, 100)).map((op) => [op]), [put(1, 160_000)]]);
+    truncateSync(path, statSync(path).size - 2 * pageBytesOf(path));
     const storage = openLmdbStorage(dir);
     const [{ value } = assert.fail()] = storage.range('records', { limit: 1 });
-    assert.deepEqual([value.length, value[0], value.at(-1)], [40_000, 7, 0]);
+    assert.deepEqual([value.length, value[0], value.at(-1)], [160_000, 7, 0]);
     await closed(storage);
   },
 );
@@ -212,7 +228,7 @@ inFolder('a lock file that is not ours to write is unusable', async (dir, path) 
   const { stdout, status } = spawnSync(process.execPath, ['--input-type=module', '-e', script], {
     encoding: 'utf8',
   });
-  assert.match(stdout, /cannot be used: .*EACCES/);
+  assert.match(stdout, /cannot be used: .*(EACCES|EPERM)/);
   assert.equal(status, 0);
 });
 
@@ -225,7 +241,7 @@ inFolder('a lock file that root makes belongs to whom the data belongs', async (
   assert.deepEqual([lock.uid, lock.gid], [data.uid, data.gid]);
 });
 
-inFolder('a commit that fails says so to who asked, and to nobody else', (dir) => {
+withUlimit('a commit that fails says so to who asked, and to nobody else', (dir) => {
   const storage = new URL('../../src/adapters/lmdb-storage.js', import.meta.url);
   const program = `
     import { openLmdbStorage } from ${JSON.stringify(String(storage))};
@@ -237,8 +253,7 @@ inFolder('a commit that fails says so to who asked, and to nobody else', (dir) =
     );
     for (const i of [0, 1000, 2000]) put(i);`;
   // No file may grow beyond a MiB.
-  const command = `ulimit -f 2048; exec "$0" --input-type=module -e "$1"`;
-  const { status, stderr } = spawnSync('sh', ['-c', command, process.execPath, program], {
+  const { status, stderr } = spawnSync(...commandFor(program, 2048), {
     encoding: 'utf8',
     timeout: 20_000,
   });
@@ -270,7 +285,7 @@ for (const [when, blocks, advice] of [
   ['the disk is full', 0, /the disk is full .* same directory/],
   ['there is room again', 1e6, /full for a moment/],
 ]) {
-  inFolder(`a short write is not taken for damage if ${when}`, async (dir) => {
+  withUlimit(`a short write is not taken for damage if ${when}`, async (dir) => {
     const storage = new URL('../../src/adapters/lmdb-storage.js', import.meta.url);
     const program = `
       import fs from 'node:fs';
@@ -285,9 +300,8 @@ for (const [when, blocks, advice] of [
         process.exit();
       });`;
     // The limit cuts the write of the value short, as a full disk does.
-    const command = `ulimit -f 2048; exec "$0" --input-type=module -e "$1"`;
     const options = { encoding: 'utf8', timeout: 20_000 };
-    const { stdout } = spawnSync('sh', ['-c', command, process.execPath, program], options);
+    const { stdout } = spawnSync(...commandFor(program, 2048), options);
     assert.match(stdout, advice);
     assert.doesNotMatch(stdout, /damaged|empty/);
   });

@@ -1,28 +1,33 @@
 /** The size of the map, in address spaces that the machine of the tests may not have. */
 import * as assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { openMapped } from '../../src/adapters/lmdb-map.ts';
 import { suite } from '../suite.ts';
 
 const maps = suite('the map of a data file');
-const dir = mkdtempSync(join(tmpdir(), 'coterie-map-'));
-maps.after(() => rmSync(dir, { recursive: true }));
 const GiB = 2 ** 30;
 
 /** All sizes are in GiB. `gap` is the largest map that the system grants. */
 const mapOf = ({ file = 0, bits = 47, allowed = Infinity, gap = Infinity }) => {
-  const path = join(dir, 'sparse');
-  writeFileSync(path, '');
-  truncateSync(path, file * GiB);
   const open = ({ mapSize }) => {
     if (mapSize <= gap * GiB) return mapSize;
     throw Object.assign(new Error('Cannot allocate memory'), { code: constants.errno.ENOMEM });
   };
   const space = { totalBytes: 2 ** bits, allowedBytes: allowed * GiB };
-  const { opened, bytesMax } = openMapped(path, 'serve', open, space);
-  return { size: opened / GiB, max: bytesMax / GiB };
+  // The file is a mock, since NTFS would allocate all of a real one.
+  const { statSync } = fs;
+  fs.statSync = () => ({ size: file * GiB });
+  syncBuiltinESMExports();
+  try {
+    const { opened, bytesMax } = openMapped(join(tmpdir(), 'absent'), 'serve', open, space);
+    return { size: opened / GiB, max: bytesMax / GiB };
+  } finally {
+    fs.statSync = statSync;
+    syncBuiltinESMExports();
+  }
 };
 
 maps('a file may outgrow its map only where address space is ample', () => {

@@ -2,9 +2,11 @@
 import * as assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
-import { cpSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import fs, { cpSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { mock } from 'node:test';
 import { DataDirectoryError } from '../../src/adapters/data-lock.ts';
 import type { DataDirectoryProblem } from '../../src/adapters/data-lock.ts';
 import { openLmdbStorage } from '../../src/adapters/lmdb-storage.ts';
@@ -19,7 +21,9 @@ import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { SimDisk } from '../../src/sim/runtime/disk.ts';
 import { randomStream } from '../../src/sim/runtime/random.ts';
 import { turnsUntil } from '../eventually.ts';
+import { NO_ULIMIT, commandFor } from '../program.ts';
 import { suite } from '../suite.ts';
+import { pageBytesOf } from './lmdb-page-size.ts';
 import { storageContract } from './storage.ts';
 import type { StorageHarness } from './storage.ts';
 
@@ -51,8 +55,16 @@ const onLmdb = (over: Over = plain): StorageHarness => {
       renameSync(copy, dir);
     },
     // A commit to a deleted file fails. The tests of the commit queue cover one that hangs.
-    breakCommits: async () => rmSync(join(dir, 'coterie.mdb')),
+    breakCommits: async () => {
+      if (process.platform !== 'win32') return rmSync(join(dir, 'coterie.mdb'));
+      // Windows deletes no open file, so there the file only seems to be gone.
+      mock.method(fs, 'statSync', () => assert.fail('the file is gone'));
+      syncBuiltinESMExports();
+    },
+    pageBytes: () => pageBytesOf(join(dir, 'coterie.mdb')),
     end: async () => {
+      mock.restoreAll();
+      syncBuiltinESMExports();
       if (isOpen) await close();
       rmSync(dir, { recursive: true, force: true });
     },
@@ -104,14 +116,13 @@ storageContract('a hasty write log over the simulated disk', () => onSimulatedDi
 const lmdb = suite('LMDB only');
 
 /** Runs `script` as a module in a process of its own; `storage` is open in `dir` there. */
-const inChild = (dir: string, script: string, shellPrefix = ''): ChildProcess => {
+const inChild = (dir: string, script: string, fileBlocksMax?: number): ChildProcess => {
   const opener = new URL('../../src/server/storage.js', import.meta.url);
   const module = `import { openStorage } from '${opener}';
     const storage = openStorage(${JSON.stringify(dir)});
     const bytes = (text) => new TextEncoder().encode(text);
     ${script}`;
-  const command = `${shellPrefix} exec "$0" --input-type=module -e "$1"`;
-  return spawn('/bin/sh', ['-c', command, process.execPath, module], {
+  return spawn(...commandFor(module, fileBlocksMax), {
     stdio: ['ignore', 'pipe', 'pipe'],
   });
 };
@@ -141,17 +152,23 @@ const problemOf = (open: () => unknown): DataDirectoryProblem => {
   return assert.fail('it opened');
 };
 
-const inFolder = (claim: string, body: (dir: string) => Promise<void>): void =>
-  lmdb(claim, async () => {
-    const dir = temporaryFolder();
-    try {
-      await body(dir);
-    } finally {
-      rmSync(dir, { recursive: true, force: true });
-    }
-  });
+const inFolderOf =
+  (add) =>
+  (claim: string, body: (dir: string) => Promise<void>): void =>
+    add(claim, async () => {
+      const dir = temporaryFolder();
+      try {
+        await body(dir);
+      } finally {
+        rmSync(dir, { recursive: true, force: true });
+      }
+    });
 
-inFolder('a commit to a file that was deleted has failed', async (dir) => {
+const inFolder = inFolderOf(lmdb);
+const withUlimit = inFolderOf(lmdb.onUnix(NO_ULIMIT));
+const deleting = inFolderOf(lmdb.onUnix('Windows deletes no open file'));
+
+deleting('a commit to a file that was deleted has failed', async (dir) => {
   const storage = openLmdbStorage(dir);
   rmSync(dir, { recursive: true });
   const result = await new Promise<CommitResult>((resolve) => storage.commit([], resolve));
@@ -159,7 +176,7 @@ inFolder('a commit to a file that was deleted has failed', async (dir) => {
   assert.ok(result.type === 'failed' && result.reason.includes(dir), JSON.stringify(result));
 });
 
-inFolder('a full row of the write log takes one page', async (dir) => {
+inFolder('a full row of the write log takes at most one page', async (dir) => {
   const storage = withWriteLog(openLmdbStorage(dir), nodeDigest);
   const key = (i: number) => new Uint8Array([1, i]);
   // Four of them would need six bytes more than a page has.
@@ -170,7 +187,10 @@ inFolder('a full row of the write log takes one page', async (dir) => {
   await new Promise((resolve) => storage.commit(ops, resolve));
   const log = storage.pages!().find(({ table }) => table === LOG_TABLE);
   await closed(storage);
-  assert.deepEqual([log?.pages, log?.entries], [67 + 1, 67]);
+  assert.equal(log?.entries, 67);
+  // Rows are made for pages of 4 KiB, and share larger ones.
+  if (pageBytesOf(join(dir, 'coterie.mdb')) === 4096) assert.equal(log.pages, 67 + 1);
+  else assert.ok(log.pages < 67 / 2, `${log.pages} pages`);
 });
 
 inFolder('kill -9 leaves every commit whole and no answered one missing', async (dir) => {
@@ -227,7 +247,7 @@ inFolder('whoever has the file open is seen under our own process number too', a
   await closed(openStorage(dir));
 });
 
-inFolder(
+withUlimit(
   'a disk that refuses to grow fails the commit, and what was durable stays',
   async (dir) => {
     const child = inChild(
@@ -244,7 +264,7 @@ inFolder(
        });
      next();`,
       // The shell counts in blocks of 512 bytes: a file of 4 MiB and not more.
-      'ulimit -f 8192;',
+      8192,
     );
     const output = outputOf(child);
     await hears(child, () => false);
@@ -264,7 +284,7 @@ inFolder(
   },
 );
 
-inFolder('of the commits behind one that failed none is on the disk', async (dir) => {
+withUlimit('of the commits behind one that failed none is on the disk', async (dir) => {
   const child = inChild(
     dir,
     `const put = (key, length) =>
@@ -284,7 +304,7 @@ inFolder('of the commits behind one that failed none is on the disk', async (dir
        });
        setImmediate(next);
      });`,
-    'ulimit -f 8192;',
+    8192,
   );
   const output = outputOf(child);
   await hears(child, () => false);

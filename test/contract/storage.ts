@@ -19,6 +19,8 @@ export type StorageHarness = {
   putBackCopy(): void;
   /** Makes the commit given next, and thereby all later ones, fail. */
   breakCommits(): Promise<void>;
+  /** A large value takes whole pages of this size, if the storage has pages. */
+  pageBytes?(): number;
   end(): Promise<void>;
 };
 
@@ -307,9 +309,10 @@ export const storageContract = (name: string, open: () => StorageHarness): void 
     assert.ok(fileBytes >= 100_000, `${fileBytes} bytes`);
     assert.ok(freeBytes > 0);
     const tables = harness.storage().pages?.() ?? [];
+    const bytesMax = 100_000 + (harness.pageBytes?.() ?? 0);
     for (const { table, largeBytes = 0 } of tables) {
       const fits = table === 'records' ? largeBytes >= 100_000 : largeBytes === 0;
-      assert.ok(fits && largeBytes < 110_000, `${largeBytes} bytes of large values in ${table}`);
+      assert.ok(fits && largeBytes <= bytesMax, `${largeBytes} bytes of large values in ${table}`);
     }
   });
 

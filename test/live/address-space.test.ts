@@ -10,7 +10,7 @@ import { respClient } from '../redis/resp-client.ts';
 import { suite } from '../suite.ts';
 
 const limited = suite('a limit on address space');
-const onLinux = process.platform === 'linux' ? limited : limited.skip;
+const onLinux = limited.onLinux('only Linux reports its address space');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-address-space-'));
 const MiB = 2 ** 20;
 const launched = [];

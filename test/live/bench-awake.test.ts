@@ -25,7 +25,7 @@ const isLoop = (pid: number): boolean => {
 
 const canIdle = processors() !== undefined && spawnSync('chrt', ['-i', '0', 'true']).status === 0;
 
-(canIdle ? awake : awake.skip)(
+awake.skipIf(!canIdle, 'it needs taskset and chrt')(
   'each has a loop that gives way to all, until the benchmark is killed',
   async () => {
     const benchmark = spawn(process.execPath, ['--input-type=module', '-e', BENCHMARK]);

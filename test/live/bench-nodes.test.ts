@@ -4,8 +4,9 @@ import { Nodes } from '../../bench/cluster/nodes.ts';
 import { suite } from '../suite.ts';
 
 const test = suite('nodes of a benchmark');
+const onLinux = test.onLinux('benchmarks read CPU times from /proc');
 
-test('what a node spent counts on after it was killed and while it runs again', async () => {
+onLinux('what a node spent counts on after it was killed and while it runs again', async () => {
   const nodes = await Nodes.start({ nodes: 1 });
   try {
     const before = nodes.cpu;

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { mock } from 'node:test';
+import { pathToFileURL } from 'node:url';
 import { getMachine } from '../../actors/get.ts';
 import { putMachine } from '../../actors/put.ts';
 import { connect } from '../../src/client/index.ts';
@@ -59,7 +60,7 @@ setting('is a flag, an environment variable and an entry of the file', async () 
     const { child, listening } = launch([...common, ...args], {
       env: { ...process.env, ...env },
       main: UNBUNDLED,
-      execArgv: ['--import', spy],
+      execArgv: ['--import', pathToFileURL(spy).href],
       stdout: 'pipe',
       timeout: 60_000,
     });

@@ -47,7 +47,9 @@ slow('get all replies and messages, though they have paused for many heartbeats'
   for (const socket of [reader, subscriber]) socket.destroy();
 });
 
-slow('show their progress within one large write', async () => {
+const withPartialWrites = slow.onUnix('Windows reports only whole writes to a socket');
+
+withPartialWrites('show their progress within one large write', async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const client = connect(server.address().port, '127.0.0.1');

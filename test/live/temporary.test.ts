@@ -9,7 +9,7 @@ import { suite } from '../suite.ts';
 
 const temporary = suite('a temporary node');
 const parent = mkdtempSync(join(tmpdir(), 'coterie-temporary-'));
-process.env.TMPDIR = parent;
+Object.assign(process.env, { TMPDIR: parent, TEMP: parent });
 temporary.after(() => rmSync(parent, { recursive: true, force: true }));
 
 temporary('starts empty, and leaves nothing when it stops', async () => {
@@ -33,7 +33,9 @@ temporary('refuses a data directory, and leaves nothing if it cannot start', asy
   assert.deepEqual(readdirSync(parent), []);
 });
 
-temporary('leaves nothing if the process exits without stopping it', () => {
+const onUnix = temporary.onUnix('Windows deletes no open file');
+
+onUnix('leaves nothing if the process exits without stopping it', () => {
   const program = `import { startNode } from '${import.meta.resolve('coterie')}';
     await (await startNode({ temporary: true })).client().set('k', 'v');
     process.exit();`;

@@ -8,8 +8,7 @@ import { suite } from '../suite.ts';
 import { FULL_ONLY } from './tiers.ts';
 
 const tiers = suite('the tiers of CI');
-// The script needs the tools of Debian, where CI runs.
-const onLinux = process.platform === 'linux' ? tiers : tiers.skip;
+const onLinux = tiers.onLinux('the script needs the tools of Debian, where CI runs');
 const RUN = join(ROOT, '.ci/run');
 
 const leftOutBy = (...args) => {

@@ -1,5 +1,5 @@
 import * as assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startNode } from '../../src/index.ts';
@@ -10,12 +10,13 @@ const offline = suite('work on a stopped node');
 
 /** Linux flags a mapping with `rr` if it does not read ahead in it. */
 const readsAhead = (path) => {
-  const [, mapping] = readFileSync('/proc/self/smaps', 'utf8').split(`${path}\n`);
+  const [, mapping] = readFileSync('/proc/self/smaps', 'utf8').split(`${realpathSync(path)}\n`);
   return !/VmFlags:.*/.exec(mapping)[0].includes(' rr');
 };
 
-offline('verify and compact read ahead only if the file fits into memory', async () => {
-  if (process.platform !== 'linux') return;
+const onLinux = offline.onLinux('only /proc shows whether a mapping is read ahead');
+
+onLinux('verify and compact read ahead only if the file fits into memory', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'coterie-offline-'));
   const { constrainedMemory } = process;
   try {

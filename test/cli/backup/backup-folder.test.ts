@@ -26,12 +26,13 @@ const filling = (text) => async (work) => {
   return { files: [{ file: FILE }] };
 };
 
-folders('a new one is for its owner alone, and an existing one keeps its mode', async () => {
+const withModes = folders.onUnix('Windows has no file modes');
+
+withModes('a new one is for its owner alone, and an existing one keeps its mode', async () => {
   const [made, given] = [join(root, 'made'), join(root, 'given')];
   mkdirSync(given, { mode: 0o750 });
   for (const dir of [made, given]) await writeBackup(dir, filling('rows'));
   assert.deepEqual(readdirSync(made), ['manifest.json', FILE]);
-  if (process.platform === 'win32') return;
   assert.deepEqual([statSync(made).mode & 0o777, statSync(given).mode & 0o777], [0o700, 0o750]);
 });
 
