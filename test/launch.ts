@@ -10,10 +10,14 @@ export const MAIN = fileURLToPath(new URL('../src/cli/main.js', import.meta.url)
 /** The command from its compiled files, for a test that spies on one of them. */
 export const UNBUNDLED = fileURLToPath(new URL('../src/cli/command.js', import.meta.url));
 
-/** On a busy machine, a node that is only starved must not count as down or stalled, nor step aside. */
-export const PATIENT = { COTERIE_SUSPICION_DOWN_AFTER_MS: '10000', COTERIE_ASIDE_FACTOR: '0' };
+/** On a busy machine, a starved node must not count as down or stalled, step aside or shed load. */
+export const PATIENT = {
+  COTERIE_SUSPICION_DOWN_AFTER_MS: '10000',
+  COTERIE_ASIDE_FACTOR: '0',
+  COTERIE_THROTTLE_LATE_MS: '10000',
+};
 
-/** The flags that undo `PATIENT`, for tests of frozen nodes. */
+/** The flags that restore the product's failure detection, for tests of frozen nodes. */
 export const DEFAULT_DETECTION = [
   `--suspicion-down-after-ms=${DEFAULT_CONFIG.suspicion.downAfterMs}`,
   `--aside-factor=${DEFAULT_CONFIG.asideFactor}`,

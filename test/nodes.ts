@@ -2,7 +2,7 @@
  * Nodes and clients in the test's own process, with timeouts that a busy host does not reach.
  * Options override these, so a test of a timeout passes its own value.
  */
-import { join } from 'node:path';
+import { resolve } from 'node:path';
 import { connect as connectWithDefaults } from '../src/client/index.ts';
 import type { NodeOptions, RunningNode } from '../src/index.ts';
 import { eventually } from './eventually.ts';
@@ -13,13 +13,14 @@ type Options = Partial<NodeOptions>;
 const TIMEOUT_MS = 60_000;
 
 /**
- * A starved node must not even become suspect. A publisher does not wait for a suspect, so the
- * message behind a large one would be dropped (RULES P4).
+ * A starved node must not shed load, nor even become suspect. A publisher does not wait for a
+ * suspect, so the message behind a large one would be dropped (RULES P4).
  */
 const PATIENT = {
   requestTimeoutMs: TIMEOUT_MS,
   helloTimeoutMs: TIMEOUT_MS,
   asideFactor: 0,
+  throttle: { lateMs: 10_000 },
   suspicion: {
     unansweredMs: TIMEOUT_MS / 2,
     slowAtLeastMs: TIMEOUT_MS / 2,
@@ -52,7 +53,7 @@ export const startNode = async ({ config, ...options }: Options = {}): Promise<R
 export const nodesIn =
   (dir: string, shared: Options = {}) =>
   (name: string, options: Options = {}): Promise<RunningNode> =>
-    startNode({ dataDir: join(dir, name), ...shared, ...options });
+    startNode({ dataDir: resolve(dir, name), ...shared, ...options });
 
 /**
  * Founds a cluster of the given ids, or of that many nodes from `n1` on, and waits until it has

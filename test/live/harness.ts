@@ -4,13 +4,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
-import { connect } from '../../src/client/index.ts';
 import type { Status } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
 import { MAIN, launch } from '../launch.ts';
+import { connect } from '../nodes.ts';
 import { nextMinorIn } from './next-minor.ts';
-
-const PATIENCE_MS = 60_000;
 
 export class LiveCluster {
   readonly dir = mkdtempSync(join(tmpdir(), 'coterie-live-'));
@@ -111,8 +109,7 @@ export class LiveCluster {
   /** Waits until what every running node says of the cluster satisfies `met`, a minute for each. */
   async until(met: (status: Status) => boolean): Promise<void> {
     for (const id of this.#running.keys()) {
-      // Nodes that have just started on a busy machine may need long for their first answer.
-      const client = connect(this.urlOf(id), { timeoutMs: PATIENCE_MS, token: this.#token });
+      const client = connect(this.urlOf(id), { token: this.#token });
       try {
         await untilStatus(client, met);
       } finally {

@@ -1,8 +1,8 @@
 /** One real node with an admin listener, for tests that look at its log, status and metrics. */
-import { connect } from '../../src/client/index.ts';
 import type { Status } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
+import { connect } from '../nodes.ts';
 
 export const DEADLINE_MS = 20_000;
 
@@ -20,7 +20,7 @@ export const startLoneNode = async (
   });
   const started = await listening();
   const url: string = started.url;
-  const client = connect(url, { timeoutMs: DEADLINE_MS });
+  const client = connect(url);
   const page = (path: string) => fetch(new URL(path, started.inspector));
   return {
     child,

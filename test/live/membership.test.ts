@@ -1,7 +1,7 @@
 /** A cluster that grows and shrinks under load, moved by the commands an operator has (paper § 4.8). */
 import * as assert from 'node:assert/strict';
-import { connect } from '../../src/client/index.ts';
 import type { MembershipPlan } from '../../src/node/cluster/membership/membership-plan.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 
@@ -16,7 +16,7 @@ membership.after(() => cluster.end());
 
 /** Writes and reads on, until told to stop; what it acknowledged, by key, and every failure. */
 const load = (urls: readonly string[]) => {
-  const client = connect(urls, { timeoutMs: 20_000 });
+  const client = connect(urls);
   const acknowledged = new Map<string, string>();
   const failures: string[] = [];
   let stopped = false;
