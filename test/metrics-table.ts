@@ -2,8 +2,8 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { startNode } from '../src/index.ts';
 import { N1_CERT, N1_KEY } from './live/certificates.ts';
+import { startNode } from './nodes.ts';
 
 export const MONITORING_PAGE = new URL('../../src/docs/monitoring.md', import.meta.url);
 const HEAD = '| Metric | Type | Meaning |\n|---|---|---|\n';
@@ -16,13 +16,7 @@ const scrape = async () => {
     writeFileSync(security.tlsCert, N1_CERT);
     writeFileSync(security.tlsKey, N1_KEY, { mode: 0o600 });
     const dataDir = join(folder, 'data');
-    const node = await startNode({
-      dataDir,
-      security,
-      admin: '127.0.0.1:0',
-      redis: '127.0.0.1:0',
-      logLevel: 'silent',
-    });
+    const node = await startNode({ dataDir, security, admin: '127.0.0.1:0', redis: '127.0.0.1:0' });
     try {
       const answer = await fetch(new URL('/metrics', node.inspectorUrl));
       return await answer.text();

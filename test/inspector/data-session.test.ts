@@ -1,36 +1,26 @@
 /** What a node does with the requests of a Data view, whatever the page sends. */
 import * as assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { WebSocket } from 'ws';
 import { systemClock } from '../../src/adapters/system-clock.ts';
 import { addWinsMap } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import { DataSession } from '../../src/inspector/data-session.ts';
 import { followKey } from '../../src/inspector/queries/open-key.ts';
 import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { eventually } from '../eventually.ts';
 import { Turns } from '../../src/node/runtime/turns/turns.ts';
+import { startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const sessions = suite('the session of a Data view');
 
 const SEARCH = { type: 'search', prefix: '', turn: 0 };
 
-let dataDir, node, db;
+let node, db;
 let opened = [];
 
 sessions.before(async () => {
-  dataDir = mkdtempSync(join(tmpdir(), 'coterie-session-'));
-  node = await startNode({
-    dataDir,
-    admin: '127.0.0.1:0',
-    partitions: 8,
-    strong: ['lock:'],
-    logLevel: 'silent',
-  });
+  node = await startNode({ admin: '127.0.0.1:0', strong: ['lock:'] });
   db = node.client();
 });
 
@@ -39,10 +29,7 @@ sessions.after.each(() => {
   opened = [];
 });
 
-sessions.after(async () => {
-  await node.stop();
-  rmSync(dataDir, { recursive: true, force: true });
-});
+sessions.after(() => node.stop());
 
 const open = (parts = {}) => {
   const usual = { name: 'page', clock: systemClock, values: 'shown', writes: 'allowed' };

@@ -9,12 +9,11 @@ import { fileURLToPath } from 'node:url';
 import { WebSocket } from 'ws';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
-import { connect } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import type { NodeOptions, RunningNode } from '../../src/index.ts';
 import type { RequestSeen } from '../../src/ports/request-seen.ts';
 import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { eventually } from '../eventually.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const admin = suite('health and metrics');
@@ -28,13 +27,8 @@ const withNode = async (
   task: (node: RunningNode, base: string) => Promise<void>,
 ): Promise<void> => {
   const dataDir = join(dir, `data-${folders++}`);
-  const common = { dataDir, id: 'n1', admin: '127.0.0.1:0', logLevel: 'silent' } as const;
-  const node = await startNode({ ...common, ...options });
-  try {
-    await task(node, node.inspectorUrl === undefined ? '' : new URL(node.inspectorUrl).origin);
-  } finally {
-    await node.stop();
-  }
+  await using node = await startNode({ dataDir, id: 'n1', admin: '127.0.0.1:0', ...options });
+  await task(node, node.inspectorUrl === undefined ? '' : new URL(node.inspectorUrl).origin);
 };
 
 /** A sample's name with its labels in order. */
@@ -166,7 +160,7 @@ admin(
 admin('a node that cannot have its admin port leaves nothing behind', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'coterie-admin-'));
   const [port] = await freePorts(1);
-  const options: NodeOptions = { dataDir, listen: `127.0.0.1:${port}`, logLevel: 'silent' };
+  const options: NodeOptions = { dataDir, listen: `127.0.0.1:${port}` };
   try {
     await withNode({}, async (_, base) => {
       const taken = startNode({ ...options, admin: new URL(base).host });

@@ -1,19 +1,14 @@
 /** In Bun, whose own `ws` shows no socket under a connection. */
 import * as assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { WebSocket } from 'ws';
-import { connect } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const bun = suite('Bun');
 
 bun('a client works, and looks after its connection, where it is shown no socket', async () => {
-  const dataDir = mkdtempSync(join(tmpdir(), 'coterie-bun-'));
-  const node = await startNode({ dataDir, logLevel: 'silent' });
+  const node = await startNode();
   const { emit } = WebSocket.prototype;
   const beat = new Promise<void>((resolve) => {
     WebSocket.prototype.emit = function (event: string | symbol, ...args: unknown[]): boolean {
@@ -30,13 +25,11 @@ bun('a client works, and looks after its connection, where it is shown no socket
     WebSocket.prototype.emit = emit;
     await db.close('now');
     await node.stop();
-    rmSync(dataDir, { recursive: true });
   }
 });
 
 /** Runs `task` with two founders, whose dials are shown `socket` in place of their own. */
 const withDialsShown = async (socket, task) => {
-  const dir = mkdtempSync(join(tmpdir(), 'coterie-bun-'));
   const { emit } = WebSocket.prototype;
   WebSocket.prototype.emit = function (event, ...args) {
     return emit.call(this, event, ...(event === 'upgrade' ? [{ socket }] : args));
@@ -46,13 +39,12 @@ const withDialsShown = async (socket, task) => {
   try {
     for (const id of ['a', 'b']) {
       const seeds = nodes.map(({ url }) => url);
-      nodes.push(await startNode({ id, dataDir: join(dir, id), seeds, ...shared }));
+      nodes.push(await startNode({ id, seeds, ...shared }));
     }
     await task(nodes, lines);
   } finally {
     WebSocket.prototype.emit = emit;
     await Promise.all(nodes.map((node) => node.stop()));
-    rmSync(dir, { recursive: true });
   }
 };
 

@@ -3,7 +3,6 @@ import * as assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connect } from '../../src/client/index.ts';
 import { connectOn } from '../../src/client/api/connect.ts';
 import type { Sockets } from '../../src/client/transport/node-connection.ts';
 import {
@@ -12,9 +11,9 @@ import {
   nodeRandom,
   nodeSockets,
 } from '../../src/client/transport/node-socket.ts';
-import { startNode } from '../../src/index.ts';
 import { decodeServerReply } from '../../src/wire/reply-codec.ts';
 import { eventually } from '../eventually.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 
@@ -74,7 +73,9 @@ clocks('inside a node write by the time of the other nodes', async () => {
     await cluster.stop('n3');
     Date.now = () => now() + 10_800_000;
     await using node = await startNode({
-      ...{ id: 'n3', dataDir: cluster.dataDir('n3'), seeds: cluster.urls, logLevel: 'silent' },
+      id: 'n3',
+      dataDir: cluster.dataDir('n3'),
+      seeds: cluster.urls,
     });
     const client = node.client();
     await eventually('it learns the time', () => client.nowMs() <= now() + 60_000, {
@@ -100,7 +101,7 @@ clocks('learn of it when the clocks of the nodes are set right', async () => {
   const right = { ...nodeClock, wallMs: () => now() };
   try {
     Date.now = () => now() - 7_200_000;
-    await using node = await startNode({ dataDir, logLevel: 'silent' });
+    await using node = await startNode({ dataDir });
     const parts = { clock: right, random: nodeRandom, md5: nodeMd5, sockets: nodeSockets };
     await using client = connectOn({ ...parts, coordination: 'server' }, [node.url], {});
     await client.put('cart', 'milk');

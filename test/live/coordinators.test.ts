@@ -8,9 +8,8 @@ import { mock } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { getMachine } from '../../actors/get.ts';
 import { putMachine } from '../../actors/put.ts';
-import { connect } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import { UNBUNDLED, launch } from '../launch.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const setting = suite('the setting coordinators');
@@ -26,7 +25,7 @@ setting('is an option of startNode', async () => {
     ['xstate', 1],
   ]) {
     const dataDir = join(dir, String(coordinators));
-    await using node = await startNode({ dataDir, logLevel: 'silent', coordinators });
+    await using node = await startNode({ dataDir, coordinators });
     // XState calls this once for each actor that it creates.
     const spies = [putMachine, getMachine].map((each) => mock.method(each, 'getInitialSnapshot'));
     try {

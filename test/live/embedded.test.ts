@@ -10,11 +10,10 @@ import { fileURLToPath } from 'node:url';
 import { buildSync } from 'esbuild';
 import { openLmdbStorage } from '../../src/adapters/lmdb-storage.ts';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
-import { connect } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import { holdThreads } from '../busy-pool.ts';
 import { PROGRAMS, linkCoterie } from '../doc-programs.ts';
 import { eventually } from '../eventually.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const embedded = suite('a node inside a program');
@@ -47,7 +46,7 @@ embedded('keeps its data where it is when the program changes its directory', as
   process.chdir(dir);
   const failures: string[] = [];
   const onFailure = (reason: string): void => void failures.push(reason);
-  const options = { dataDir: 'data', logLevel: 'silent', onFailure } as const;
+  const options = { dataDir: 'data', onFailure } as const;
   try {
     const node = await startNode(options);
     process.chdir(before);
@@ -66,7 +65,7 @@ embedded('goes on while the timers of the program are fakes, and so does a clien
   const { setTimeout, setInterval, performance } = globalThis;
   const fakes = { setTimeout: () => 0, setInterval: () => 0, performance: { now: () => 0 } };
   const use = async (): Promise<void> => {
-    const node = await startNode({ dataDir: join(dir, 'timers'), logLevel: 'silent' });
+    const node = await startNode({ dataDir: join(dir, 'timers') });
     const remote = connect(node.url);
     await node.client().put('k', 'v');
     assert.deepEqual((await remote.get('k')).texts(), ['v']);
@@ -83,7 +82,7 @@ embedded('goes on while the timers of the program are fakes, and so does a clien
 });
 
 embedded('refuses at once what it is asked after its end', async () => {
-  const node = await startNode({ dataDir: join(dir, 'ended'), logLevel: 'silent' });
+  const node = await startNode({ dataDir: join(dir, 'ended') });
   const client = node.client();
   const events: string[] = [];
   client.on(({ type }) => events.push(type));
@@ -95,7 +94,7 @@ embedded('refuses at once what it is asked after its end', async () => {
 });
 
 embedded('gives an operator bytes of his own, in which nothing else of the node lies', async () => {
-  await using node = await startNode({ dataDir: join(dir, 'backup'), logLevel: 'silent' });
+  await using node = await startNode({ dataDir: join(dir, 'backup') });
   const client = node.client();
   await client.put('k', 'v'.repeat(200));
   const { held } = (await client.admin('backup.plan', {})) as { held: number[] };

@@ -12,8 +12,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import type { BackupManifest } from '../../src/core/backup/backup.ts';
-import { startNode } from '../../src/index.ts';
-import type { Status } from '../../src/index.ts';
+import { eventually } from '../eventually.ts';
+import { startCluster } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { cli } from './harness.ts';
 
@@ -46,31 +46,18 @@ const forwarderTo = async (port: number) => {
   return forwarder;
 };
 
-const startCluster = async (name: string, ids: readonly string[]) => {
+const startForwarded = async (ids: readonly string[]) => {
   const ports = await freePorts(ids.length);
   const advertised = await Promise.all(ports.map(forwarderTo));
-  const nodes = await Promise.all(
-    ids.map((id, i) =>
-      startNode({
-        id,
-        dataDir: join(dir, name, id),
-        logLevel: 'silent',
-        partitions: 8,
-        bootstrap: ids.join(),
-        listen: `127.0.0.1:${ports[i]}`,
-        advertise: advertised[i]!.url,
-        seeds: advertised.filter((_, other) => other !== i).map(({ url }) => url),
-      }),
-    ),
+  const { nodes, end } = await startCluster(ids, (_, i) => ({
+    listen: `127.0.0.1:${ports[i]}`,
+    advertise: advertised[i]!.url,
+    seeds: advertised.toSpliced(i, 1).map(({ url }) => url),
+  }));
+  cleanups.push(end);
+  await eventually('all addresses are known', () =>
+    nodes.every((node) => node.status().nodes.every(({ address }) => address !== '')),
   );
-  for (const node of nodes) {
-    cleanups.push(() => node.stop());
-    for await (const each of node.client().statuses({ everyMs: 25 })) {
-      const status = each as unknown as Status;
-      const isLinked = status.nodes.every(({ health, address }) => health === 'healthy' && address);
-      if (status.incomplete === 0 && isLinked) break;
-    }
-  }
   for (const forwarder of advertised) forwarder.port = 0;
   return { nodes, ports, advertised, url: (await forwarderTo(ports[0]!)).url };
 };
@@ -78,7 +65,7 @@ const startCluster = async (name: string, ids: readonly string[]) => {
 const IDS = ['n1', 'n2', 'n3', 'n4'];
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${i}`);
 const folder = join(dir, 'backup');
-let main: Awaited<ReturnType<typeof startCluster>>;
+let main: Awaited<ReturnType<typeof startForwarded>>;
 let other: typeof main;
 
 const succeeds = async (args: readonly string[], url = main.url): Promise<string> => {
@@ -88,7 +75,7 @@ const succeeds = async (args: readonly string[], url = main.url): Promise<string
 };
 
 forwarded('a backup is complete, whatever the advertised addresses lead to', async () => {
-  [main, other] = await Promise.all([startCluster('main', IDS), startCluster('other', ['n2'])]);
+  [main, other] = await Promise.all([startForwarded(IDS), startForwarded(['n2'])]);
   for (const key of KEYS) await main.nodes[0]!.client().put(key, key, { w: 3 });
   await other.nodes[0]!.client().put('of another cluster', 'v');
   main.advertised[1]!.port = other.ports[0]!;

@@ -6,9 +6,9 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { lockDataDirectory } from '../../src/adapters/data-lock.ts';
-import { startNode } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
 import { MAIN } from '../launch.ts';
+import { startNode } from '../nodes.ts';
 import { ROOT } from '../release/build.ts';
 import { suite } from '../suite.ts';
 import { MAY_BE_FIRST, startCommand } from './process-1.ts';
@@ -72,7 +72,7 @@ hung('with onFailure it lives on, and stop keeps the lock until the commit ends'
   const dataDir = join(dir, 'embedded');
   let reason = '';
   const onFailure = (why) => (reason = why);
-  await using node = await startNode({ dataDir, partitions: 4, logLevel: 'silent', onFailure });
+  await using node = await startNode({ dataDir, partitions: 4, onFailure });
   await node.client().put('k', 'v');
   {
     await using _ = await blockCommits(dataDir);

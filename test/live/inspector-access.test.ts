@@ -5,16 +5,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { WebSocket } from 'ws';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { startNode } from '../../src/index.ts';
 import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { eventually } from '../eventually.ts';
+import { startCluster } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { Viewer } from './viewer.ts';
 
 const access = suite('the inspector of nodes with tokens');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-inspector-access-'));
 const tokensFile = join(dir, 'tokens.json');
-const nodes = [];
+let nodes = [];
 
 /** Each key and value has this word in it. */
 const PRIVATE = new RegExp(`hush|${Buffer.from('hush').toString('hex')}`);
@@ -33,23 +33,14 @@ const grant = (...roles) => {
 
 access.before(async () => {
   grant('admin', 'write');
-  for (const id of ['n1', 'n2']) {
-    const node = await startNode({
-      id,
-      dataDir: join(dir, id),
-      bootstrap: 'n1,n2',
-      seeds: nodes.map(({ url }) => url),
-      partitions: 8,
-      strong: ['s:'],
-      admin: '127.0.0.1:0',
-      showValues: true,
-      faults: 'allowed',
-      security: { tokensFile },
-      config: { slowRequestMs: 1 },
-      logLevel: 'silent',
-    });
-    nodes.push(node);
-  }
+  ({ nodes } = await startCluster(2, {
+    strong: ['s:'],
+    admin: '127.0.0.1:0',
+    showValues: true,
+    faults: 'allowed',
+    security: { tokensFile },
+    config: { slowRequestMs: 1 },
+  }));
   await eventually('strong keys are served', () =>
     nodes[0]
       .client()

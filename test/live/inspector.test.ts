@@ -1,11 +1,7 @@
 /** The inspector over three real nodes: one request is one story, nothing leaks, nobody is slowed. */
 import * as assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { createWebSocketReceiver } from '@statelyai/inspect';
 import type { StatelyInspectionEvent } from '@statelyai/inspect';
-import { startNode } from '../../src/index.ts';
 import type { RunningNode } from '../../src/index.ts';
 import type {
   Gauges,
@@ -13,9 +9,9 @@ import type {
   KeyPicture,
   RingPicture,
 } from '../../src/inspector/data/records.ts';
-import { connect } from '../../src/client/index.ts';
 import { spansOf } from '../../src/inspector/data/spans.ts';
 import { stepsOf } from '../../src/inspector/data/steps.ts';
+import { connect, startCluster } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { Viewer } from './viewer.ts';
 
@@ -23,26 +19,15 @@ type Cluster = { readonly nodes: readonly RunningNode[]; viewer: Viewer };
 
 const SECRET = 'a-value-nobody-may-see';
 const inspector = suite<Cluster>('inspector');
-const dir = mkdtempSync(join(tmpdir(), 'coterie-inspector-'));
 
 inspector.before(async (context) => {
-  const ids = ['n1', 'n2', 'n3', 'n4'];
-  const nodes: RunningNode[] = [];
+  const { nodes } = await startCluster(4, {
+    admin: '127.0.0.1:0',
+    partitions: 256,
+    // However slow this machine is: a replay cannot know that a timer was late.
+    config: { patienceMs: 4000 },
+  });
   Object.assign(context, { nodes });
-  for (const id of ids) {
-    nodes.push(
-      await startNode({
-        dataDir: join(dir, id),
-        id,
-        admin: '127.0.0.1:0',
-        bootstrap: ids.join(','),
-        seeds: nodes.map(({ url }) => url),
-        logLevel: 'silent',
-        // However slow this machine is: a replay cannot know that a timer was late.
-        config: { patienceMs: 4000 },
-      }),
-    );
-  }
   const viewer = await Viewer.open(nodes[0]!.inspectorUrl!);
   await viewer.until('all nodes are healthy', () => {
     const all = [...viewer.gauges.values()];
@@ -58,7 +43,6 @@ inspector.before.each(async (context) => {
 inspector.after.each(({ viewer }) => viewer.close());
 inspector.after(async ({ nodes }) => {
   await Promise.all(nodes.map((node) => node.stop()));
-  rmSync(dir, { recursive: true, force: true });
 });
 
 const ofCause = (viewer: Viewer, cause: string) =>

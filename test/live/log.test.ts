@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { openCredentials } from '../../src/adapters/credentials.ts';
-import { startNode } from '../../src/index.ts';
 import type { NodeOptions } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
+import { startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { N1_CERT, N1_KEY, OLD_N1_CERT } from './certificates.ts';
 
@@ -134,7 +134,10 @@ log('a node says why it cannot link to another', async () => {
   const common = { bootstrap: 'n1,n2', security: tls };
   // Nobody trusts the authority of this certificate, as with one that has expired.
   await using n2 = await startNode({
-    ...{ ...common, id: 'n2', dataDir: join(dir, 'tls2'), logLevel: 'silent' },
+    ...common,
+    id: 'n2',
+    dataDir: join(dir, 'tls2'),
+    logLevel: 'silent',
   });
   await using _ = await startNode({
     ...{ ...common, id: 'n1', dataDir: join(dir, 'tls1'), seeds: [n2.url] },

@@ -3,9 +3,8 @@ import * as assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connect } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
+import { connect, startNode } from '../nodes.ts';
 import { respClient } from '../redis/resp-client.ts';
 import { ROOT, buildAt } from '../release/build.ts';
 import { suite } from '../suite.ts';
@@ -20,15 +19,8 @@ const VALUE = 'a value to be damaged';
 const DAMAGED = { message: /the only copy of a key is damaged/, outcome: 'refused' };
 const REFUSED = /^-REFUSED nothing was changed .*the only copy of a key is damaged/;
 
-const start = (name, more) =>
-  startNode({
-    dataDir: join(dir, name),
-    id: name,
-    partitions: 4,
-    redis: '127.0.0.1:0',
-    logLevel: 'silent',
-    ...more,
-  });
+const start = (id, more) =>
+  startNode({ id, dataDir: join(dir, id), partitions: 4, redis: '127.0.0.1:0', ...more });
 
 /** Lets `write` fill a node, damages each VALUE in its file, and starts it again. */
 const damaged = async (name, write, more) => {

@@ -18,12 +18,11 @@ import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { WebSocket } from 'ws';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { connect } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import type { NodeOptions, RunningNode } from '../../src/index.ts';
 import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { encodeClientRequest } from '../../src/wire/request-encoder.ts';
 import { eventually } from '../eventually.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import {
   CA,
@@ -57,7 +56,7 @@ let folders = 0;
 const start = async (options: Partial<NodeOptions>): Promise<RunningNode> => {
   const dataDir = join(dir, `data-${folders++}`);
   mkdirSync(dataDir);
-  const node = await startNode({ dataDir, logLevel: 'silent', id: 'n1', ...options });
+  const node = await startNode({ dataDir, id: 'n1', ...options });
   running.push(node);
   const serves = () =>
     node.status().nodes.some(({ id, state }) => id === node.id && state === 'serving');
@@ -357,7 +356,7 @@ security(
   async () => {
     for (const chain of [N1_CERT, N1_CERT + CA]) {
       const { url } = await start({ security: { tlsCert: file(chain), tlsKey: file(N1_KEY) } });
-      await using db = connect(url, { timeoutMs: 60_000 });
+      await using db = connect(url);
       const reading = db.get('k').catch(() => undefined);
       const { reason } = await new Promise((resolve) => db.on(resolve));
       assert.match(reason, /certificate.*NODE_EXTRA_CA_CERTS/);

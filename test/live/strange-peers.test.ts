@@ -16,12 +16,11 @@ import {
 } from '../../src/core/base/ids.ts';
 import { encodeRecord } from '../../src/core/record/record-bytes.ts';
 import { BLIND, EMPTY_RECORD, write } from '../../src/core/record/record.ts';
-import { connect } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import type { RunningNode } from '../../src/index.ts';
 import { encodeRegisters } from '../../src/node/cluster/membership/register-store.ts';
 import type { PeerMessage } from '../../src/wire/peer-messages.ts';
 import { eventually } from '../eventually.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 import { greet, helloAs } from './stranger.ts';
@@ -35,7 +34,6 @@ peers.before(async () => {
       dataDir: join(dir, 'n1'),
       id: 'n1',
       bootstrap: 'n1',
-      logLevel: 'silent',
       admin: '127.0.0.1:0',
     },
     partitions: 16,
@@ -230,9 +228,13 @@ peers('a seed by a name that many share may lead to this very node first', async
   const secretFile = join(dir, 'secret');
   writeFileSync(secretFile, 'of one cluster, and long enough for it\n', { mode: 0o600 });
   // With a secret both sides say who they are before either hangs up.
-  const shared = { security: { secretFile }, logLevel: 'silent' } as const;
+  const shared = { security: { secretFile } } as const;
   const founder = await startNode({
-    ...{ ...shared, dataDir: join(dir, 'm1'), id: 'm1', bootstrap: 'm1', partitions: 8 },
+    ...shared,
+    dataDir: join(dir, 'm1'),
+    id: 'm1',
+    bootstrap: 'm1',
+    partitions: 8,
   });
   const [port] = await freePorts(1);
   let dials = 0;
@@ -273,7 +275,6 @@ peers('a node of another cluster is named to operators, with what to do', async 
     dataDir: join(dir, 'c1'),
     bootstrap: 'c1',
     id: 'c1',
-    logLevel: 'silent',
   } as const;
   await using first = await startNode(found);
   const { cluster } = first.status();
@@ -290,8 +291,8 @@ peers('a node of another cluster is named to operators, with what to do', async 
 peers('what a node of another cluster needs is not said of this one', async () => {
   const [port] = await freePorts(1);
   const [first, second] = [
-    { dataDir: join(dir, 'd1'), id: 'd1', logLevel: 'silent' },
-    { id: 'd2', listen: `127.0.0.1:${port}`, logLevel: 'silent' },
+    { dataDir: join(dir, 'd1'), id: 'd1' },
+    { id: 'd2', listen: `127.0.0.1:${port}` },
   ] as const;
   await using one = await startNode({ ...first, bootstrap: 'd1,d2' });
   const seeds = [one.url];
@@ -303,7 +304,9 @@ peers('what a node of another cluster needs is not said of this one', async () =
   await two.stop();
   // Its disk is lost, and the list of founders was changed since.
   await using lost = await startNode({
-    ...{ ...founder, dataDir: join(dir, 'd2-again'), bootstrap: 'd1,d2@rack2' },
+    ...founder,
+    dataDir: join(dir, 'd2-again'),
+    bootstrap: 'd1,d2@rack2',
   });
   await eventually('a note says to remove d1', () =>
     lost.status().notes.join().includes('node remove d1'),

@@ -4,22 +4,19 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
-import { startNode } from '../../src/index.ts';
+import { nodesIn } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const starts = suite('strong keys at the start of a node');
-const PATIENT = { timeoutMs: 60_000 };
-let dir;
-starts.before(() => void (dir = mkdtempSync(join(tmpdir(), 'coterie-strong-start-'))));
+const dir = mkdtempSync(join(tmpdir(), 'coterie-strong-start-'));
 starts.after(() => rmSync(dir, { recursive: true }));
 
-const start = (name, options) =>
-  startNode({ dataDir: join(dir, name), partitions: 2, logLevel: 'silent', ...options });
+const start = nodesIn(dir, { partitions: 2 });
 const during = async (name, options, task) => {
   const node = await start(name, options);
   return task(node.client()).finally(() => node.stop());
 };
-const nextVersion = async (db) => (await db.put('s:k', 'v', PATIENT)).version;
+const nextVersion = async (db) => (await db.put('s:k', 'v')).version;
 
 starts('a moved lone node names cause and cure, and goes on with higher versions', async () => {
   assert.equal(await during('old', { strong: ['s:'], recoverStrong: true }, nextVersion), 1);
@@ -30,7 +27,7 @@ starts('a moved lone node names cause and cure, and goes on with higher versions
   await during('moved', logging, (db) => assert.rejects(nextVersion(db), advice));
   assert.match(lines.join(), advice);
 
-  const read = await during('moved', { recoverStrong: true }, (db) => db.get('s:k', PATIENT));
+  const read = await during('moved', { recoverStrong: true }, (db) => db.get('s:k'));
   assert.equal(read.text(), 'v');
   const version = await during('moved', {}, nextVersion);
   assert.ok(version > 2 ** 32);
@@ -43,7 +40,7 @@ starts('a moved lone node names cause and cure, and goes on with higher versions
 starts(
   'a prefix is added before the node is returned, unless a key under it has a value',
   async () => {
-    await during('plain', {}, (db) => db.put('used:k', 'v', PATIENT));
+    await during('plain', {}, (db) => db.put('used:k', 'v'));
     assert.equal(await during('plain', { strong: ['s:'] }, nextVersion), 1);
     for (const [options, message] of [
       [{ strong: ['used:'] }, /used: cannot be made strong: .* holds a value/],
@@ -52,7 +49,7 @@ starts(
     ]) {
       await assert.rejects(start('plain', options), { name: 'RangeError', message });
     }
-    const kept = await during('plain', { strong: ['s:longer'] }, (db) => db.get('used:k', PATIENT));
+    const kept = await during('plain', { strong: ['s:longer'] }, (db) => db.get('used:k'));
     assert.equal(kept.text(), 'v');
   },
 );
@@ -71,7 +68,7 @@ starts('members may all add one prefix at once, and none may recover by itself',
       await Promise.all(started.map(({ value }) => value?.stop()));
     }
   };
-  await together({}, (db) => db.put('plain', 'v', PATIENT));
+  await together({}, (db) => db.put('plain', 'v'));
   assert.equal(await together({ strong: ['s:'] }, nextVersion), 1);
   const refusal = { name: 'RangeError', message: /only in a cluster of one member/ };
   await assert.rejects(start('a', { recoverStrong: true }), refusal);

@@ -1,7 +1,7 @@
 /** An operator can see which version a node runs. */
 import * as assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { startNode } from '../../src/index.ts';
+import { startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { cli } from './harness.ts';
 
@@ -11,7 +11,7 @@ const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
 versions("is in the log's first line, the status and a metric", async () => {
   const lines = [];
   const logTo = { write: (line) => lines.push(JSON.parse(line)) };
-  const options = { temporary: true, admin: '127.0.0.1:0', logLevel: 'info', logTo };
+  const options = { admin: '127.0.0.1:0', logTo };
   await using node = await startNode(options);
   assert.equal(lines[0].version, version);
   const { stdout } = await cli(['status', '--every-node'], node.url);

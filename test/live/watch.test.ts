@@ -6,20 +6,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { connect, json } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
+import { json } from '../../src/client/index.ts';
 import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { eventually } from '../eventually.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli, startCli } from './harness.ts';
 
 const watch = suite('watches of real nodes');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-watch-'));
 watch.after(() => rmSync(dir, { recursive: true, force: true }));
-
-let nodes = 0;
-const start = (options = {}) =>
-  startNode({ dataDir: join(dir, `n${++nodes}`), logLevel: 'silent', ...options });
 
 const next = async (items) => (await items.next()).value;
 const lineOf = (change) =>
@@ -35,7 +31,7 @@ for (const [how, clientOf] of [
   ['in the process', (node) => node.client()],
 ]) {
   watch(`${how}: yields states that can be written over, and ends in every way`, async () => {
-    await using node = await start();
+    await using node = await startNode();
     await using db = clientOf(node);
     const stop = new AbortController();
     const states = db.watch('k', { signal: stop.signal });
@@ -67,7 +63,7 @@ for (const [how, clientOf] of [
   });
 
   watch(`${how}: a group's watcher that falls behind is reset`, async () => {
-    await using node = await start({ config: { watches: { changedRowsMax: 2 } } });
+    await using node = await startNode({ config: { watches: { changedRowsMax: 2 } } });
     await using db = clientOf(node);
     await db.put(['g', 'row a'], '1');
     const changes = db.watchGroup('g', { prefix: 'row' });
@@ -82,7 +78,7 @@ for (const [how, clientOf] of [
 }
 
 watch('refuses bad input, too many watches, and a first state that does not come', async () => {
-  await using node = await start({ config: { watches: { perConnectionMax: 2 } } });
+  await using node = await startNode({ config: { watches: { perConnectionMax: 2 } } });
   await using db = connect(node.url);
   assert.throws(() => db.watch(''), { code: 'KEY_EMPTY' });
   assert.throws(() => db.watch('k', { sginal: 1 }), { code: 'BAD_ARGUMENT' });
@@ -105,7 +101,7 @@ watch('refuses bad input, too many watches, and a first state that does not come
 });
 
 watch('large values for many watchers on one connection do not get it cut off', async () => {
-  await using node = await start();
+  await using node = await startNode();
   await using db = connect(node.url);
   const all = Array.from({ length: 80 }, () => db.watch('k'));
   await Promise.all(all.map(next));
@@ -124,7 +120,7 @@ watch('a token watches only what it may read, and stops when that is taken away'
     writeFileSync(tokensFile, JSON.stringify({ tokens }));
   };
   grant('read:a', 'read:b');
-  await using node = await start({ security: { tokensFile } });
+  await using node = await startNode({ security: { tokensFile } });
   await using db = connect(node.url, { token: 'secret' });
   await assert.rejects(db.watch('c').next(), { code: 'FORBIDDEN' });
   await assert.rejects(db.watchGroup('c', { prefix: 'a' }).next(), { code: 'FORBIDDEN' });
@@ -141,7 +137,7 @@ watch('a token watches only what it may read, and stops when that is taken away'
 });
 
 watch('the command prints states until it is interrupted', async () => {
-  await using node = await start();
+  await using node = await startNode();
   const db = node.client();
   await db.put(['g', 'a'], 'one');
   const commands = [
@@ -216,7 +212,7 @@ watch('moves away from a node that is cut off, or else says that it is degraded'
     await using db = connect(cluster.urls[0]);
     await using strict = connect(cluster.urls[0]);
     await using pinned = connect(cluster.urls[0], { addresses: 'given' });
-    await using writer = connect(cluster.urls[1], { addresses: 'given', timeoutMs: 20_000 });
+    await using writer = connect(cluster.urls[1], { addresses: 'given' });
     const setLinks = async (type) => {
       for (const peer of ['n2', 'n3']) await pinned.admin('fault.apply', { fault: { type, peer } });
     };

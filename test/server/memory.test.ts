@@ -1,9 +1,9 @@
 /** What a node says about its memory. */
 import * as assert from 'node:assert/strict';
 import { tableOf } from '../../src/cli/admin/status.ts';
-import { startNode } from '../../src/index.ts';
 import { configWith } from '../../src/node/runtime/config/settings.ts';
 import { logMemory } from '../../src/server/memory.ts';
+import { startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const memory = suite('the memory of a started node');
@@ -35,7 +35,7 @@ memory('warns of a heap, a container, a machine or settings that do not fit', ()
 memory('names its sizes at the start, and its uses in the status', async () => {
   const lines = [];
   const logTo = { write: (line) => lines.push(JSON.parse(line)) };
-  const node = await startNode({ temporary: true, memory: '512MiB', logLevel: 'info', logTo });
+  const node = await startNode({ memory: '512MiB', logTo });
   try {
     await node.client().set('k', 'v'.repeat(100));
     const line = lines.find(({ event }) => event === 'node.memory');
@@ -50,10 +50,7 @@ memory('names its sizes at the start, and its uses in the status', async () => {
   } finally {
     await node.stop();
   }
-  await assert.rejects(
-    startNode({ temporary: true, memory: '64MiB' }),
-    /: memory: expected at least/,
-  );
+  await assert.rejects(startNode({ memory: '64MiB' }), /: memory: expected at least/);
 });
 
 memory.run();

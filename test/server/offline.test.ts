@@ -2,8 +2,8 @@ import * as assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { startNode } from '../../src/index.ts';
 import { compactDataDirectory, verifyDataDirectory } from '../../src/server/offline.ts';
+import { startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const offline = suite('work on a stopped node');
@@ -21,7 +21,7 @@ onLinux('verify and compact read ahead only if the file fits into memory', async
   const { constrainedMemory } = process;
   try {
     {
-      await using node = await startNode({ dataDir, partitions: 4, logLevel: 'silent' });
+      await using node = await startNode({ dataDir, partitions: 4 });
       await node.client().put('k', 'v');
     }
     for (const work of [verifyDataDirectory, compactDataDirectory]) {
