@@ -16,6 +16,7 @@ import type { Values } from './calls/values.ts';
 import { json } from './datatypes/codecs.ts';
 import { Newest } from './datatypes/newest.ts';
 import { CLOCK_SKEW_MS_MAX, orderedWritesOf, READ_NEWEST, lastWriteMs } from './ordered-writes.ts';
+import { textKeyBatches } from './text-keys.ts';
 
 /** The part of express-session used here. */
 export type SessionModule<S extends object = object> = { readonly Store: abstract new () => S };
@@ -47,6 +48,21 @@ export type SessionStore = {
   destroy(sid: string, done?: (error?: unknown) => void): void;
 };
 
+export type ListedSession = SessionData & { readonly id: string };
+
+/** These methods scan the whole cluster, and skip the values that are not sessions. */
+export type SessionListing = {
+  all(done: (error: unknown, sessions?: ListedSession[]) => void): void;
+  length(done: (error: unknown, length?: number) => void): void;
+  /** Fails with BAD_ARGUMENT, and deletes nothing, if the store's prefix is empty. */
+  clear(done?: (error?: unknown) => void): void;
+};
+
+type StoreClass<S> = new (
+  client: Client,
+  options?: SessionStoreOptions,
+) => S & SessionStore & SessionListing;
+
 type Stored = { readonly savedAtMs: number; readonly session: SessionData };
 /** What the last read of a session showed. It is empty until a read has found the session. */
 type LastRead = { cookie?: string | undefined; expiresAtMs?: number | undefined };
@@ -61,16 +77,25 @@ const codec = json<Stored>();
 const withoutExpires = ({ cookie }: SessionData): string =>
   JSON.stringify(cookie, (name, value: unknown) => (name === 'expires' ? undefined : value));
 
-/** The store class for your copy of express-session. It does not close `client`. */
-export const coterieStore = <S extends object>(
-  module: SessionModule<S>,
-): new (client: Client, options?: SessionStoreOptions) => S & SessionStore =>
-  storeOn(module) as new (client: Client, options?: SessionStoreOptions) => S & SessionStore;
+/** Returns undefined unless the value has the form that this store writes. */
+const sessionIn = (read: Values): SessionData | undefined => {
+  try {
+    const [stored] = read.decoded(codec);
+    return typeof stored?.savedAtMs === 'number' && stored.session?.cookie
+      ? stored.session
+      : undefined;
+  } catch {
+    // The key holds a collection, or bytes that are not JSON.
+    return undefined;
+  }
+};
 
-const storeOn = ({
-  Store,
-}: SessionModule): new (client: Client, options?: SessionStoreOptions) => SessionStore =>
-  class CoterieStore extends Store implements SessionStore {
+/** The store class for your copy of express-session. It does not close `client`. */
+export const coterieStore = <S extends object>(module: SessionModule<S>): StoreClass<S> =>
+  storeOn(module) as StoreClass<S>;
+
+const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
+  class CoterieStore extends Store implements SessionStore, SessionListing {
     readonly #client: Client;
     readonly #prefix: string;
     readonly #ttlMs: number;
@@ -116,9 +141,52 @@ const storeOn = ({
     }
 
     destroy(sid: string, done?: (error?: unknown) => void): void {
-      settled(
-        this.#write(sid, (key) => orderedWritesOf(this.#client).write(key, { type: 'delete' })),
+      settled(this.#delete(sid), done);
+    }
+
+    all(done: (error: unknown, sessions?: ListedSession[]) => void): void {
+      const sessions: ListedSession[] = [];
+      this.#forEach((session) => sessions.push(session)).then(
+        () => done(undefined, sessions),
         done,
+      );
+    }
+
+    length(done: (error: unknown, length?: number) => void): void {
+      let length = 0;
+      this.#forEach(() => length++).then(() => done(undefined, length), done);
+    }
+
+    clear(done?: (error?: unknown) => void): void {
+      settled(this.#clear(), done);
+    }
+
+    async #clear(): Promise<void> {
+      if (this.#prefix === '') {
+        const message = 'clear needs a store with a prefix, or it would clear all other stores too';
+        throw new CoterieError('BAD_ARGUMENT', message);
+      }
+      await this.#forEach(({ id }) => this.#delete(id));
+    }
+
+    /** Visits the sessions batch by batch, and waits for what `visit` returns. */
+    async #forEach(visit: (session: ListedSession) => unknown): Promise<void> {
+      const client = this.#client;
+      for await (const keys of textKeyBatches(client, this.#prefix)) {
+        const sessions: ListedSession[] = [];
+        for await (const { index, values, error } of client.getMany(keys, READ_NEWEST)) {
+          if (error?.code === 'WRONG_TYPE') continue;
+          if (error !== undefined) throw error;
+          const session = sessionIn(values);
+          if (session) sessions.push({ ...session, id: keys[index]!.slice(this.#prefix.length) });
+        }
+        await Promise.all(sessions.map(visit));
+      }
+    }
+
+    #delete(sid: string): Promise<unknown> {
+      return this.#write(sid, (key) =>
+        orderedWritesOf(this.#client).write(key, { type: 'delete' }),
       );
     }
 

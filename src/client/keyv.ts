@@ -7,11 +7,11 @@
  * of writes that overlap, the newest by the writers' clocks wins. The nodes expire values with a
  * time-to-live. `clear` and `iterator` scan the whole cluster.
  */
-import { textIn } from '../core/base/bytes.ts';
 import { badArgument } from '../wire/fields.ts';
 import type { Client } from './api/client.ts';
 import { KeyvKeys } from './keyv-keys.ts';
 import { orderedWritesOf, READ_NEWEST } from './ordered-writes.ts';
+import { textKeyBatches } from './text-keys.ts';
 
 export type KeyvCoterieOptions = {
   /**
@@ -23,8 +23,6 @@ export type KeyvCoterieOptions = {
 
 type Listener = (error: unknown) => void;
 
-/** Keys that `iterator` reads, or `clear` deletes, at once. */
-const BATCH = 128;
 /** Keyv 5 uses `iterator` only of stores that bear one of the names it knows. */
 const OPTS = { url: 'coterie', dialect: 'redis' } as const;
 
@@ -120,7 +118,7 @@ export class KeyvCoterie {
    */
   async clear(): Promise<void> {
     return this.#reporting(async () => {
-      for await (const keys of this.#batches(this.#keys.toClear())) {
+      for await (const keys of textKeyBatches(this.#client, this.#keys.toClear())) {
         await Promise.all(keys.map((key) => this.#delete(key)));
       }
     });
@@ -128,7 +126,7 @@ export class KeyvCoterie {
 
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void, void> {
     const { prefix, hidden } = this.#keys.toList(namespace);
-    for await (const keys of this.#batches(prefix)) {
+    for await (const keys of textKeyBatches(this.#client, prefix)) {
       const values = await this.#read<string>(keys);
       for (const [index, key] of keys.entries()) {
         const value = values[index];
@@ -154,19 +152,6 @@ export class KeyvCoterie {
 
   #delete(storedKey: string): Promise<boolean> {
     return orderedWritesOf(this.#client).write(storedKey, { type: 'delete-if-found' });
-  }
-
-  async *#batches(prefix: string): AsyncGenerator<string[], void, void> {
-    let batch: string[] = [];
-    for await (const bytes of this.#client.scan({ prefix })) {
-      // A key that is not UTF-8 is none of Keyv's.
-      const key = textIn(bytes, 0, bytes.length);
-      if (key !== undefined) batch.push(key);
-      if (batch.length < BATCH) continue;
-      yield batch;
-      batch = [];
-    }
-    if (batch.length > 0) yield batch;
   }
 
   /** Keyv 5 swallows failed reads, so `error` listeners are told here. Keyv 6 tells its own. */

@@ -23,6 +23,7 @@ const serverOf = (cluster: Simulated, at = 0, skewMs = 0, options = {}) => {
     clock,
     puts,
     link,
+    call: (name, ...args) => promisify(store[name].bind(store))(...args),
     get: () => promisify(store.get.bind(store))('a') as Promise<Session | null>,
     set: (session: Session) => promisify(store.set.bind(store))('a', session),
     touch: (session: Session) => promisify(store.touch.bind(store))('a', session),
@@ -252,6 +253,74 @@ sessions('overlapping views of one session stop writing once it is renewed', () 
     };
     await Promise.all(Array.from({ length: 10 }, browse));
     assert.ok(puts.length > 1 && puts.length <= 11, `${puts.length} puts`);
+  }),
+);
+
+sessions('all, length and clear cover every session of the prefix, and nothing else', () =>
+  simulated(async (cluster) => {
+    await cluster.after(5000);
+    const { client, call } = serverOf(cluster);
+    const other = serverOf(cluster, 1, 0, { prefix: 'other:' });
+    const ids = Array.from({ length: 140 }, (_, index) => `ü${100 + index}`);
+    await Promise.all(ids.map((id) => call('set', id, { cookie, user: id })));
+    await call('destroy', ids.pop());
+    await call('set', 'expired', { cookie: { maxAge: 1 } });
+    await other.set({ cookie });
+    const strangers = ['text', 'null', '7', '{"savedAtMs":1}', '{"session":{"cookie":{}}}'];
+    for (const text of strangers) await client.put(`session:${text}`, text);
+    await client.put('session:binary', Uint8Array.of(255));
+    await client.setOf('session:set').add('a');
+
+    const listed = (await call('all')).sort((a, b) => a.id.localeCompare(b.id));
+    assert.deepEqual(
+      listed,
+      ids.map((id) => ({ cookie, user: id, id })),
+    );
+    assert.equal(await call('length'), ids.length);
+    await call('clear');
+    assert.deepEqual([await call('all'), await call('length')], [[], 0]);
+    assert.deepEqual(await other.get(), { cookie });
+    const left = [];
+    for await (const key of client.scan({ prefix: 'session:' })) left.push(key);
+    assert.equal(left.length, strangers.length + 2);
+  }),
+);
+
+sessions('clear rejects an empty prefix, and deletes nothing', () =>
+  simulated(async (cluster) => {
+    const { call, set } = serverOf(cluster, 0, 0, { prefix: '' });
+    await set({ cookie });
+    await assert.rejects(call('clear'), { code: 'BAD_ARGUMENT', message: /with a prefix/ });
+    assert.equal(await call('length'), 1);
+  }),
+);
+
+sessions('a session that cannot be read fails all, length and clear', () =>
+  simulated(async (cluster) => {
+    const { call, set, link } = serverOf(cluster);
+    await set({ cookie });
+    const { send } = link;
+    const refusal = { type: 'failed', code: 'FORBIDDEN', message: 'no', details: {} };
+    link.send = (request, reply) =>
+      ['ring', 'scan'].includes(request.type) ? send(request, reply) : reply(refusal);
+    for (const name of ['all', 'length', 'clear'])
+      await assert.rejects(call(name), { code: 'FORBIDDEN' });
+  }),
+);
+
+sessions('a touch at the same moment does not undo clear', () =>
+  simulated(async (cluster) => {
+    const [admin, server] = [serverOf(cluster), serverOf(cluster, 1, 0, ALWAYS)];
+    await server.set({ cookie });
+    const { send } = admin.link;
+    // The touch lands between the read and the write of the delete.
+    admin.link.send = async (request, reply) => {
+      if (request.type === 'put') await server.touch({ cookie });
+      send(request, reply);
+    };
+    await admin.call('clear');
+    assert.equal(server.puts.length, 2);
+    assert.equal(await server.get(), null);
   }),
 );
 
