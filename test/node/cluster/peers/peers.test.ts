@@ -321,6 +321,8 @@ const pair = (seed = 1, secret?: string) => {
   /** The questions that arrived, by who asked, and the nodes to which a link was lost. */
   const heard: string[] = [];
   const lost: string[] = [];
+  /** The side that was dialled sends messages of these types late. */
+  const slow = new Set<string>();
   const nodeAt = (self: string): Peers => {
     const ports = network.linksOf(self);
     const peers = new Peers({
@@ -338,11 +340,20 @@ const pair = (seed = 1, secret?: string) => {
       },
       ...{ linksChanged: () => undefined, lost: (node) => lost.push(node) },
       isRetired: () => false,
+      idled: () => undefined,
+      answeredLate: () => undefined,
     } as Partial<PeersParts> as PeersParts);
-    ports.listen((connection) => peers.accept(connection));
+    ports.listen((connection) => {
+      const send = connection.send.bind(connection);
+      connection.send = (frame) =>
+        decodePeerFrame(frame).some(({ type }) => slow.has(type))
+          ? clock.schedule(() => send(frame), 100)
+          : send(frame);
+      return peers.accept(connection);
+    });
     return peers;
   };
-  return { clock, network, a: nodeAt('a'), b: nodeAt('b'), heard, lost };
+  return { clock, network, a: nodeAt('a'), b: nodeAt('b'), heard, lost, slow };
 };
 
 for (const secret of [undefined, 'a secret'])
@@ -365,6 +376,25 @@ for (const secret of [undefined, 'a secret'])
       assert.deepEqual({ unheard, lost }, { unheard: [], lost: [] }, `seed ${seed}`);
     }
   });
+
+links('a peer that agrees to an idle link and dials again at once loses no message', () => {
+  const { clock, a, b, heard, lost, slow } = pair();
+  a.keepConnected('ws://b', nodeId('b'));
+  clock.advance(DEFAULT_CONFIG.redialMaxMs);
+  b.keepConnected('ws://a', nodeId('a'));
+  for (const type of ['ping', 'ping', 'pong']) {
+    for (const peers of [a, b]) peers.broadcast({ type });
+    clock.advance(10);
+  }
+  clock.advance(DEFAULT_CONFIG.linkIdleMs);
+  // The agreement is slow, so the new connection overtakes it.
+  slow.add('link.idle');
+  a.closeIdle();
+  while (b.linked.length > 0) assert.ok(clock.step());
+  b.broadcast({ type: 'roots.ask', request: 1 });
+  clock.advance(2 * DEFAULT_CONFIG.helloTimeoutMs);
+  assert.deepEqual([heard, lost, a.linked, b.linked], [['b 1'], [], ['b'], ['a']]);
+});
 
 /** `b` greets on its connection `serial`. A released node numbers none. */
 const greet = ({ connected }, serial, start = 'b') => {
