@@ -283,6 +283,11 @@ export class Node {
     return this.#components.store.hints.targetsOf(key);
   }
 
+  /** The start of `peer` to which this node has a link, for checkers. */
+  startOfPeer(peer: NodeId): StartId | undefined {
+    return this.#components.peers.startOf(peer);
+  }
+
   /** Coordinators alive, for checkers. */
   get coordinators(): number {
     return this.#components.nursery.alive;

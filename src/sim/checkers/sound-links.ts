@@ -19,6 +19,10 @@ const LOGGED = /^(\S+) \w+ (node\.serving|peer\.(?:linked|unlinked|down|recovere
 
 const pairOf = (a: string, b: string): string => (a < b ? `${a} ${b}` : `${b} ${a}`);
 
+/** A link to a former start is yet to be replaced, and messages wait for that (RULES D4). */
+const knowsStartOf = (host: Host, peer: Host): boolean =>
+  host.node?.startOfPeer(peer.id) === peer.node?.startId;
+
 export class SoundLinks {
   readonly #world: World;
   /** The views are keyed by the id of the node, and then by that of the peer. */
@@ -39,6 +43,8 @@ export class SoundLinks {
     const views = [this.#viewOf(a.id, b.id), this.#viewOf(b.id, a.id)];
     return (
       troubledAtMs < sinceMs - RECOVERY_MS &&
+      knowsStartOf(a, b) &&
+      knowsStartOf(b, a) &&
       views.every(({ isLinked, isDown }) => isLinked && !isDown)
     );
   }
