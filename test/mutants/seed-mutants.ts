@@ -985,6 +985,13 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     needs: withTypedKeys,
   },
   {
+    name: 'a late copy of a delete that removes later writes (T12)',
+    changes: [['src/core/datatypes/late-deletes', '.deleteTime >= time', '.deleteTime > time']],
+    invariant: 'typed keys keep every change',
+    options: { faults: ['network'], limits: 'tiny' },
+    needs: withTypedKeys,
+  },
+  {
     name: 'a missing key taken for one of another type',
     changes: [
       [

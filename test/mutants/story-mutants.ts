@@ -598,23 +598,67 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/clients/client-api/client-handler', 'stages.flushOperations();', ';']],
     story: ['test/sim/stage-stories', 'in the order in which they came'],
   },
-  // In seeds the deletes of typed keys have no context.
+  // Seeds retry one delete for each key, always store its time, and do not check that it removes.
   {
-    name: 'a late copy of a delete that removes later writes (T6)',
-    changes: [['src/core/datatypes/typed-writes', 'it.writtenAt <= untilMs', 'true']],
-    story: ['test/sim/late-delete-stories', 'spare the counter'],
+    name: 'a late copy of a delete without a stored time that removes later writes (T12)',
+    changes: [['src/core/datatypes/late-deletes', 'it.writtenAt > untilMs', 'false']],
+    story: ['test/sim/late-delete-stories', '900 ms ahead'],
   },
   {
-    name: 'a late copy of a delete that makes its key look older (T6)',
+    name: 'a late copy of a delete that makes its key look older (T12)',
     changes: [['src/core/datatypes/typed-writes', '...dated,', '']],
     story: ['test/sim/late-delete-stories', 'of a later delete too'],
   },
   {
-    name: 'a delete that spares what its context has seen (T6)',
+    name: 'a delete that spares what its context has seen (T12)',
     changes: [
-      ['src/core/datatypes/late-deletes', 'Math.max(seenMs, writtenAt', 'Math.max(writtenAt'],
+      [
+        'src/core/datatypes/late-deletes',
+        'Math.max(latestTimeOf(context), writtenAt',
+        'Math.max(writtenAt',
+      ],
     ],
     story: ['test/sim/late-delete-stories', 'dated -60000 ms ahead'],
+  },
+  {
+    name: 'a delete that is ignored although its context covers a sibling (T12)',
+    changes: [['src/core/datatypes/late-deletes', '!undeleted.some(', '![].some(']],
+    story: ['test/sim/late-delete-stories', 'covers a sibling'],
+  },
+  {
+    name: 'an ignored delete that counts as a covered sibling (T12)',
+    changes: [['src/core/datatypes/late-deletes', '!undeleted.some(', '!record.siblings.some(']],
+    story: ['test/sim/late-delete-stories', 'has seen its id'],
+  },
+  {
+    name: 'a delete time from a tombstone that removed nothing (T12)',
+    changes: [['src/core/datatypes/late-deletes', 'it.writtenAt < dot.time', 'false']],
+    story: ['test/sim/late-delete-stories', 'does not cancel'],
+  },
+  {
+    name: 'an ignored delete that revives an expiry (T12)',
+    changes: [['src/core/datatypes/late-deletes', 'it.dot.time <= dot.time', 'false']],
+    story: ['test/sim/late-delete-stories', 'no expiry of an earlier'],
+  },
+  {
+    name: 'an operation that forgets the time of a plain tombstone (T12)',
+    changes: [
+      ['src/node/requests/replica/replica', 'withDeleteTime(nextState, before)', 'nextState'],
+    ],
+    story: ['test/sim/late-delete-stories', 'after 0 puts'],
+  },
+  {
+    name: 'a plain tombstone that is dated by its arrival (T12)',
+    changes: [['src/node/requests/replica/replica', 'isTombstone ?', 'false ?']],
+    story: ['test/sim/late-delete-stories', 'hides no later string'],
+  },
+  // Seeds very rarely dial between an offer and its answer.
+  {
+    name: 'an idle link that outranks the next dial of its peer (D1)',
+    changes: [
+      ['src/node/cluster/peers/peer-link', 'nowMs - this.offeredAtMs < silentMsMax', 'false'],
+    ],
+    story: ['test/node/cluster/peers/peers', 'dials again at once'],
   },
   // In seeds no loading outlasts so many writes.
   {

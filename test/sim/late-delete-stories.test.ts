@@ -1,16 +1,17 @@
-/** A copy of a plain delete that comes after its typed key has forgotten its id (RULES T6). */
+/** A copy of a plain delete that comes after its typed key has forgotten its id (RULES T12). */
 import * as assert from 'node:assert/strict';
+import { writersOfSibling } from '../../src/core/datatypes/summary.ts';
 import { RECORD_LIMITS } from '../../src/core/record/record.ts';
 import { suite } from '../suite.ts';
 import { codeOf } from './cluster.ts';
-import { KEY, typed } from './typed-cluster.ts';
+import { KEY, requestOf, send, typed } from './typed-cluster.ts';
 
 const stories = suite('late deletes');
 
 const MANY = RECORD_LIMITS.seenPutsMax + 8;
 
-const busyKey = () => {
-  const made = typed();
+const busyKey = (options) => {
+  const made = typed(options);
   const { ask, run, putOf, first } = made;
   const read = () =>
     ask(first, { type: 'get', key: KEY, typed: true, strict: false, timeoutMs: 3000 }, 50).context;
@@ -20,7 +21,24 @@ const busyKey = () => {
     for (let index = 0; index < count; index++)
       assert.match(`${run(first, lineOf(index), {}, 100)}`, /^(\d+|OK)$/);
   };
-  return { ...made, read, deleteOf, apply, write };
+  /** A delete whose client is so far ahead that the age of the key cannot protect later writes. */
+  const deleteAhead = (more = {}) => {
+    const request = deleteOf([read()]);
+    return { ...request, writtenAt: request.writtenAt + 3000, ...more };
+  };
+  /** Removes the key without storing a delete time, as a first copy at a node of 0.5.0 does. */
+  const applyUntimed = (request) => apply({ ...request, contexts: [] });
+  const isolate = (at) => {
+    const { world } = made;
+    const heal = world.cutOff([world.hosts[at]]);
+    world.clock.advance(10_000);
+    return () => {
+      heal();
+      world.clock.advance(20_000);
+    };
+  };
+  const siblings = () => made.world.hosts[first].node.recordOf(KEY).siblings;
+  return { ...made, read, deleteOf, deleteAhead, apply, applyUntimed, write, isolate, siblings };
 };
 
 for (const [type, lineOf, size] of [
@@ -45,7 +63,171 @@ for (const [type, lineOf, size] of [
     apply(deleteOf([read()]));
     assert.equal(run(second, 'exists', { r: 3 }), 0);
   });
+
+  stories(`a late copy whose client is 3 s ahead spares the ${type}`, () => {
+    const { run, first, second, deleteAhead, apply, write } = busyKey();
+    run(first, lineOf(1000));
+    const request = deleteAhead();
+    apply(request);
+    write(lineOf);
+    apply(request);
+    assert.equal(Number(run(second, size, { r: 3 })), MANY);
+  });
 }
+
+stories('a late copy spares a key that a second site has kept alive', () => {
+  const sites = ['eu', 'eu', 'eu', 'us', 'us', 'us'];
+  const { world, run, first, read, deleteOf, apply, write } = busyKey({
+    nodes: 6,
+    sites,
+    siteDelayMs: 40,
+  });
+  run(first, 'incr');
+  const request = deleteOf([read()]);
+  send(world, 3, requestOf('incrby 1000'));
+  apply(request);
+  write(() => 'incr');
+  apply(request);
+  assert.equal(run(3, 'get'), `${1000 + MANY}`);
+});
+
+stories('a late copy spares a key whose logical time is ahead, and a new delete removes it', () => {
+  const { run, put, first, read, deleteOf, deleteAhead, apply, write } = busyKey();
+  // Over 1,000 writes a second move the logical time ahead in the same way.
+  put(first, '0', { writtenAt: deleteAhead().writtenAt + 60_000 }, 100);
+  run(first, 'incr');
+  const request = deleteOf([read()]);
+  apply(request);
+  write(() => 'incr');
+  apply(request);
+  assert.equal(run(first, 'get'), `${MANY}`);
+  const next = deleteOf([read()]);
+  write(() => 'incr');
+  apply(next);
+  assert.equal(run(first, 'exists'), 0);
+});
+
+for (const [what, isBlind, left] of [
+  ['a late copy hides no later string', false, `${MANY}`],
+  ['a blind delete is dated by its arrival', true, null],
+]) {
+  stories(`at a replica that has missed all writes, ${what}`, () => {
+    const { run, first, second, read, deleteOf, apply, write, isolate } = busyKey();
+    const heal = isolate(second);
+    run(first, 'set old');
+    const request = deleteOf(isBlind ? [] : [read()]);
+    apply(request);
+    write((index) => `set ${index + 1}`);
+    apply({ ...request, w: 1 }, second);
+    heal();
+    assert.equal(run(first, 'get', { r: 3 }), left);
+  });
+}
+
+for (const puts of [0, 1, 2]) {
+  stories(`the time of a plain tombstone is kept after ${puts} puts have replaced it`, () => {
+    const { run, put, first, read, deleteAhead, apply, write } = busyKey();
+    put(first, 'old', {}, 100);
+    const request = deleteAhead();
+    apply(request);
+    const contexts = [read()];
+    for (let index = 0; index < puts; index++) put(first, '0', { contexts }, 100);
+    write(() => 'incr');
+    apply(request);
+    assert.equal(run(first, 'get'), `${MANY}`);
+  });
+}
+
+stories('an ignored copy is no reason to apply the copy of a delete that has seen its id', () => {
+  const { run, first, deleteAhead, apply, write } = busyKey();
+  const requests = [1, 2].map(() => {
+    run(first, 'incr');
+    const request = deleteAhead();
+    apply(request);
+    return request;
+  });
+  write(() => 'incr');
+  for (const request of requests) apply(request);
+  assert.equal(run(first, 'get'), `${MANY}`);
+});
+
+stories('ignored copies do not pile up as siblings, and their time is no writer', () => {
+  const { run, first, deleteAhead, apply, write, siblings } = busyKey();
+  run(first, 'incr');
+  const requests = Array.from({ length: 5 }, () => deleteAhead());
+  for (const request of requests) apply(request);
+  write(() => 'incr');
+  for (const request of requests) apply(request);
+  assert.deepEqual(siblings().map(writersOfSibling), [1, 0]);
+});
+
+stories('an ignored copy gives the key no expiry of an earlier deleted sibling', () => {
+  const { run, first, second, deleteAhead, apply, write, isolate, siblings } = busyKey();
+  const heal = isolate(second);
+  run(second, 'incr; expire 1000', { w: 1 }, 3000);
+  run(second, 'del', { w: 1 }, 3000);
+  const request = deleteAhead();
+  apply(request);
+  write(() => 'incr');
+  heal();
+  assert.deepEqual([run(first, 'ttl'), siblings().length], [-1, 2]);
+  apply(request);
+  assert.deepEqual([run(first, 'ttl'), run(first, 'get')], [-1, `${MANY}`]);
+});
+
+stories('an ignored copy under last-write-wins drops no later plain value', () => {
+  const { run, put, get, first, deleteAhead, apply, write } = busyKey();
+  run(first, 'incr');
+  const request = deleteAhead({ mode: 'last-write-wins' });
+  request.writtenAt += 60_000;
+  apply(request);
+  write(() => 'incr');
+  run(first, 'del');
+  put(first, 'later', {}, 100);
+  apply(request);
+  assert.deepEqual(get(first).texts, ['later']);
+});
+
+stories('a delete that would be ignored still fails its condition', () => {
+  const { ask, run, first, read, deleteOf, apply, write } = busyKey();
+  run(first, 'incr');
+  const conditional = { ...deleteOf([read()]), onlyIf: 'seen' };
+  apply(deleteOf([read()]));
+  write(() => 'incr');
+  assert.equal(codeOf(ask(first, conditional, 200)), 'CONDITION_NOT_MET');
+});
+
+stories('a plain tombstone that left a hot counter in place does not cancel its delete', () => {
+  const { run, first, second, read, deleteOf, apply, write, isolate } = busyKey();
+  const heal = isolate(second);
+  run(first, 'incr');
+  const request = deleteOf([read()]);
+  run(first, 'incr');
+  apply({ ...request, w: 1 }, second);
+  heal();
+  write(() => 'incr');
+  apply({ ...request, attempt: 2 });
+  assert.equal(run(first, 'exists'), 0);
+});
+
+stories(
+  'a delete whose context covers a sibling is applied despite a later delete elsewhere',
+  () => {
+    const { run, first, second, read, deleteOf, apply, isolate } = busyKey();
+    run(first, 'sadd old');
+    const context = read();
+    const heal = isolate(second);
+    run(first, 'sadd seen');
+    const request = deleteOf([read()]);
+    // The date is ahead, so that the age of the key on the other side spares nothing.
+    request.writtenAt += 3000;
+    apply({ ...deleteOf([context]), writtenAt: request.writtenAt + 1, w: 1 }, second);
+    for (let index = 0; index < MANY; index++) run(second, `sadd m${index}`, { w: 1 }, 100);
+    heal();
+    apply(request);
+    assert.equal(run(first, 'exists', { r: 3 }), 0);
+  },
+);
 
 stories('a late copy spares a key that did not exist at the delete, and its expiry', () => {
   const { run, first, read, deleteOf, apply, write } = busyKey();
@@ -58,11 +240,11 @@ stories('a late copy spares a key that did not exist at the delete, and its expi
 });
 
 stories('a key that one late copy has spared is spared by that of a later delete too', () => {
-  const { run, first, read, deleteOf, apply, write } = busyKey();
+  const { run, first, read, deleteOf, apply, applyUntimed, write } = busyKey();
   const requests = [1, 2].map(() => {
     run(first, 'incr');
     const request = deleteOf([read()]);
-    apply(request);
+    applyUntimed(request);
     return request;
   });
   write(() => 'incr');
@@ -72,25 +254,25 @@ stories('a key that one late copy has spared is spared by that of a later delete
   }
 });
 
-stories('a late copy spares the new key although its client is 900 ms ahead', () => {
-  const { run, first, read, deleteOf, apply, write } = busyKey();
+stories('without a stored time, a late copy that is 900 ms ahead spares the new key', () => {
+  const { run, first, read, deleteOf, apply, applyUntimed, write } = busyKey();
   run(first, 'incr');
   const request = deleteOf([read()]);
   request.writtenAt += 900;
-  apply(request);
+  applyUntimed(request);
   write(() => 'incr');
   apply(request);
   assert.equal(run(first, 'incr'), MANY + 1);
 });
 
-stories('a late copy removes a sibling of the old key, and spares that of the new one', () => {
-  const { world, run, first, second, read, deleteOf, apply, write } = busyKey();
+stories('without a stored time, a late copy removes only the sibling of the old key', () => {
+  const { world, run, first, second, read, deleteOf, apply, applyUntimed, write } = busyKey();
   run(first, 'sadd old');
   const heal = world.cutOff([world.hosts[second]]);
   world.clock.advance(10_000);
   assert.equal(run(second, 'sadd unseen', { w: 1 }, 3000), 1);
   const request = deleteOf([read()]);
-  apply(request);
+  applyUntimed(request);
   write((index) => `sadd m${index}`);
   heal();
   world.clock.advance(20_000);

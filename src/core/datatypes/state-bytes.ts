@@ -31,9 +31,16 @@ import { SegmentedMap } from './segments/segmented-map.ts';
 import type { EntryKind } from './segments/segmented-map.ts';
 import { EMPTY_SORTED_SET, SortedSet } from './sorted-set.ts';
 import { NO_ENTRIES, NO_STAMP } from './state.ts';
-import type { Collection, Dotted, Stamp, State, WriterId } from './state.ts';
+import type { Collection, Dotted, LastWrite, Stamp, State, WriterId } from './state.ts';
 
 const FORMAT = 1;
+
+/**
+ * `deleteTime` is stored as this writer's number, which older releases keep and merge (RULES T12).
+ * They may list the entry anywhere, and may name it in the dot of an expiry. The id is not zero,
+ * since that is the writer of strong keys.
+ */
+const RESERVED_WRITER: WriterId = '64656c6574656421';
 
 /** Takes a new segment, which has to be stored with the state, and returns its id. */
 export type SegmentSink = (bytes: Uint8Array) => SegmentId;
@@ -64,20 +71,15 @@ class StateWriter extends EntryWriter {
 
   state(state: State): this {
     const { out } = this;
-    const { writers, floor, strings, counter, members, fields, expiries } = state;
+    const { writers, floor, strings, counter, members, fields, expiries, deleteTime } = state;
     const ordered = orderedMapsOf(state);
     const isLarge = members instanceof SegmentedMap || fields instanceof SegmentedMap;
     if (ordered.length > 0 || (isLarge && this.#sink !== undefined)) {
       this.#segmentList([members, fields, ...ordered].flatMap((each) => this.#storedRanges(each)));
     } else out.byte(FORMAT);
-    out.varint(writers.size);
-    for (const [id, { seq, mark }] of writers) {
-      this.#indexes.set(id, this.#indexes.size);
-      out.hex(id);
-      out.varint(seq);
-      out.varint(mark.length / 2);
-      out.hex(mark);
-    }
+    out.varint(writers.size + Number(deleteTime > 0));
+    for (const [id, last] of writers) this.#writer(id, last);
+    if (deleteTime > 0) this.#writer(RESERVED_WRITER, { seq: deleteTime, mark: '' });
     this.#stamp(floor);
     out.varint(strings.length);
     for (const { stamp, value, expiresAt } of strings) {
@@ -101,6 +103,15 @@ class StateWriter extends EntryWriter {
   protected override dot({ writer, seq }: Dotted): void {
     this.out.varint(this.#indexes.get(writer)!);
     this.out.varint(seq);
+  }
+
+  #writer(id: WriterId, { seq, mark }: LastWrite): void {
+    const { out } = this;
+    this.#indexes.set(id, this.#indexes.size);
+    out.hex(id);
+    out.varint(seq);
+    out.varint(mark.length / 2);
+    out.hex(mark);
   }
 
   /** None if the entries go into the state itself. */
@@ -177,12 +188,17 @@ class StateReader extends EntryReader {
         `expected state format ${FORMAT} or ${SEGMENTED_STATE}, found ${format}`,
       );
     }
+    const writers = new Map<WriterId, LastWrite>();
+    let deleteTime = 0;
+    for (let left = from.varint(); left > 0; left--) {
+      const id = from.hex(ID_BYTES);
+      const last = { seq: from.varint(), mark: from.hex(from.varint()) };
+      this.#writers.push(id);
+      if (id === RESERVED_WRITER) deleteTime = last.seq;
+      else writers.set(id, last);
+    }
     const state: State = {
-      writers: this.#map(() => {
-        const id = from.hex(ID_BYTES);
-        this.#writers.push(id);
-        return [id, { seq: from.varint(), mark: from.hex(from.varint()) }];
-      }),
+      writers: writers.size === 0 ? NO_ENTRIES : writers,
       floor: this.#stamp(),
       strings: this.list(() => ({
         stamp: this.#stamp(),
@@ -200,6 +216,7 @@ class StateReader extends EntryReader {
       })),
       sorted: undefined,
       list: undefined,
+      deleteTime,
     };
     const whole = format === FORMAT || from.atEnd ? state : { ...state, ...this.#ordered(source) };
     from.end();

@@ -80,6 +80,7 @@ export const mergeStates = (a: State, b: State): State => {
         ),
       ),
     expiries: dotted(a.expiries, b.expiries),
+    deleteTime: Math.max(a.deleteTime, b.deleteTime),
   };
 };
 

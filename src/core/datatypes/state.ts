@@ -61,6 +61,8 @@ export type State = {
   readonly sorted: SortedSet | undefined;
   readonly list: List | undefined;
   readonly expiries: readonly Expiry[];
+  /** The logical time of the latest plain delete, or 0 (T12). */
+  readonly deleteTime: number;
 };
 
 export const NO_STAMP: Stamp = { time: 0, count: 0, id: '0000000000000000' };
@@ -78,6 +80,7 @@ export const EMPTY_STATE: State = {
   sorted: undefined,
   list: undefined,
   expiries: [],
+  deleteTime: 0,
 };
 
 const compareText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);

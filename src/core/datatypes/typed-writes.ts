@@ -8,7 +8,7 @@ import type { Dot } from '../record/vector.ts';
 import { contentTypeOf, datatypeOf, expiryOf } from './content.ts';
 import { Draft } from './draft.ts';
 import type { Write } from './draft.ts';
-import { sparedAfterMs } from './late-deletes.ts';
+import { deleteTimeOf, sparedBy, withDeleteTime } from './late-deletes.ts';
 import { NO_LIMITS } from './limits.ts';
 import { typedStateOf } from './record-state.ts';
 import type { SegmentSource } from './segments/segment.ts';
@@ -87,15 +87,11 @@ export const putOverTyped = (
   source: SegmentSource,
   recordState: () => State,
 ): PutOverTyped | undefined => {
-  const { value, putId } = mint;
+  const { value, putId, writtenAt } = mint;
   if (knowsPut(record, putId)) return undefined;
-  const untilMs =
-    value === 'tombstone'
-      ? sparedAfterMs(record, context, mint.writtenAt, minting.limits)
-      : Infinity;
-  const siblings = record.siblings.filter(
-    (it) => it.isTyped && (it.writtenAt <= untilMs || isDeleted(it)),
-  );
+  const deletion = value === 'tombstone' ? { context, writtenAt } : undefined;
+  const spared = deletion && sparedBy(deletion, record, minting.limits, recordState);
+  const siblings = record.siblings.filter((it) => it.isTyped && !spared?.includes(it));
   // The state of the record may be merged already, and mostly is that of these siblings.
   const isSame = siblings.length === record.siblings.length && !isDead(record, minting.nowMs);
   const state = isSame
@@ -104,7 +100,7 @@ export const putOverTyped = (
   if (value !== 'tombstone') {
     const type = contentTypeOf(recordState(), minting.nowMs);
     if (type !== 'none' && type !== 'string') return { type: 'wrong type', found: type };
-    const isLater = mint.writtenAt >= (state.strings.at(-1)?.stamp.time ?? 0);
+    const isLater = writtenAt >= (state.strings.at(-1)?.stamp.time ?? 0);
     // As in A8, a retry may be overwritten elsewhere already, and must replace nothing.
     if (mint.mode === 'causal' || mint.isRetry === true || !isLater) return undefined;
   }
@@ -116,11 +112,11 @@ export const putOverTyped = (
   else draft.clear();
   const replaced = siblings.map((it) => it.putId);
   // With the delete's own date the key would look older, and the next late copy would remove it.
-  const spared = record.siblings.find((it) => it.isTyped && !siblings.includes(it));
-  const dated = spared && { writtenAt: spared.writtenAt, isRetry: true };
+  const dated = spared && { writtenAt: spared[0]?.writtenAt ?? writtenAt, isRetry: true };
+  const next = withDeleteTime(whole(draft.finish()), record, deletion && deleteTimeOf(deletion));
   return {
     type: 'typed',
-    mint: { ...mint, ...dated, ...typedValueOf(whole(draft.finish())) },
+    mint: { ...mint, ...dated, ...typedValueOf(next) },
     context: { ...context, shown: [...new Set([...context.shown, ...replaced])] },
   };
 };

@@ -367,7 +367,7 @@ const timeOfNext = (vector: VersionVector, seen: SeenPuts, mint: Mint): number =
 const isPastOf = (sibling: Sibling, record: RecordOfKey): boolean =>
   covers(record.vector, sibling.dot) || hasSeen(record.seen, sibling.putId);
 
-const isInContext = (sibling: Sibling, context: CausalContext): boolean =>
+export const isInContext = (sibling: Sibling, context: CausalContext): boolean =>
   covers(context.vector, sibling.dot) ||
   context.shown.includes(sibling.putId) ||
   hasSeen(context.seen, sibling.putId);

@@ -64,6 +64,7 @@ export const PATHS = [
   'operation refused',
   'operation on a degraded read',
   'change of a copy that missed a renewal',
+  'delete retried late',
   'typed siblings merged',
   'typed key only read',
   ...SEGMENT_PATHS,

@@ -28,6 +28,10 @@ export type Change = {
   /** As many as disks had it when it was acknowledged. */
   durable: readonly NodeId[];
   saw: View | undefined;
+  /** The plain delete whose request this one repeats. */
+  readonly copyOf?: Change | undefined;
+  /** A plain delete that was applied to the state on which this change was built. */
+  builtOn?: Change;
 };
 
 /** The value of a key, in terms of its changes. */
@@ -52,6 +56,8 @@ export type Ending = {
   readonly mayHideSleep: boolean;
   /** Whether the key has had more runs than a delete remembers (RULES T3). */
   readonly mayForgetRuns?: boolean;
+  /** Whether the key has had more actors than a version vector keeps (RULES A6, T12). */
+  readonly mayBeTruncated?: boolean;
   /** The wall time of the final read. */
   readonly nowMs: number;
 };
@@ -187,6 +193,8 @@ class FinalJudge {
     if (kind !== 'delete' && (kind !== 'set' || isPlain)) return false;
     // No copy of a SET removes what was added on top of another copy (RULES T7).
     if (add.saw?.base === id && !this.#hasPlain) return false;
+    // Nor does a copy of a delete (RULES T12).
+    if (add.builtOn === (change.copyOf ?? change) && !this.#ending.mayBeTruncated) return false;
     return saw === undefined || holds(saw, add.id);
   }
 

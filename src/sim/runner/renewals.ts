@@ -4,6 +4,7 @@
  * to find such a copy.
  */
 import type { Random } from '../../ports/random.ts';
+import type { PutRequest } from '../../wire/client-messages.ts';
 import { copiesOf, staleCopyCheckOf } from '../checkers/stale-copies.ts';
 import type { RenewedKey } from '../checkers/stale-copies.ts';
 import type { Change } from '../checkers/typed-keys.ts';
@@ -21,13 +22,16 @@ export type PlannedChange = {
   readonly isPlain?: boolean;
   readonly ttlMs?: number;
   readonly redisHost?: Host | undefined;
+  /** The request of a plain change, which by default has no context. */
+  readonly request?: PutRequest;
+  readonly copyOf?: Change;
 };
 
 /** This workload sends the client's changes, and checks its keys in the end. */
 export type TypedKeys = {
   isEnding(): boolean;
   newKey(dialect: Dialect): KeyWithDialect;
-  send(key: KeyWithDialect, planned: PlannedChange, ended: (change: Change) => void): void;
+  send(key: KeyWithDialect, planned: PlannedChange, ended?: (change: Change) => void): void;
 };
 
 const KINDS_OF_KEY = [DIALECTS.counter, DIALECTS.set, DIALECTS.map, DIALECTS.sorted, DIALECTS.list];

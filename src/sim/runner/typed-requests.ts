@@ -37,8 +37,11 @@ type Sending = {
   readonly change: Change;
   readonly lines: readonly string[];
   readonly terms: Pick<Request<'operate'>, 'w' | 'scope' | 'timeoutMs'> & { readonly dw: number };
+  readonly request: Request<'put'> | undefined;
   readonly ended: () => void;
 };
+
+type Route = { readonly redisHost?: Host | undefined; readonly request?: Request<'put'> };
 
 const UNNOTICED_STALL_MS = DEFAULT_CONFIG.detectorTickMs + DEFAULT_CONFIG.suspicion.downAfterMs;
 /** A client's clock may be so far behind, which gets some of its SET stamps overtaken. */
@@ -83,7 +86,12 @@ export class TypedRequests {
   }
 
   /** Sends `change`, through the Redis port of `redisHost` if that is given and can carry it. */
-  send(key: KeyWithDialect, change: Change, redisHost: Host | undefined, ended: () => void): void {
+  send(
+    key: KeyWithDialect,
+    change: Change,
+    { redisHost, request }: Route,
+    ended: () => void,
+  ): void {
     const { world, scenario } = this.#dependencies;
     const random = this.#random;
     const line = key.dialect.commandOf(change);
@@ -98,7 +106,7 @@ export class TypedRequests {
     const all = [...(isBlind ? [] : [read]), line, ...(modelledAs === undefined ? [] : [read])];
     const lines = all.map((each) => each.replaceAll('~', this.#padding));
     const terms = { w, dw, scope, timeoutMs: scenario.timeoutMs } as const;
-    const sending = { key, change, lines, terms, ended };
+    const sending = { key, change, lines, terms, request, ended };
     world.say(`${labelOf(sending)} is ${change.isPlain ? 'plain ' : ''}${line} (dw=${dw})`);
     const isStamped = isBlind && change.kind === 'set' && !change.isPlain && host === undefined;
     if (isStamped) this.#sendStamped(sending);
@@ -132,7 +140,7 @@ export class TypedRequests {
       count('operation through the Redis port');
       return this.#redis.operate(host, { key: operation.key, lines, startTime }, hear);
     }
-    const request = change.isPlain ? this.#plainWrite(sending) : operation;
+    const request = change.isPlain ? (sending.request ?? this.#plainWrite(sending)) : operation;
     world.ask(host, { ...request, ...terms }, hear);
   }
 

@@ -22,7 +22,8 @@ import { pick } from '../runtime/random.ts';
 import { keyOfLabel, labelAt } from '../world/key-labels.ts';
 import { hasTrueClocks } from '../world/scenario.ts';
 import { Renewals } from './renewals.ts';
-import type { PlannedChange } from './renewals.ts';
+import type { PlannedChange, TypedKeys } from './renewals.ts';
+import { RetriedDeletes } from './retried-deletes.ts';
 import { SIDE_PREFIX } from './side-workload.ts';
 import type { SideDependencies, SideWorkload } from './side-workload.ts';
 import type { Stepper } from './stepper.ts';
@@ -66,6 +67,12 @@ export class TypedWorkload implements SideWorkload {
   /** The keys that still take changes. The more they are, the more faults each lives through. */
   readonly #open: Plan[];
   readonly #runs = new StoredRuns();
+  readonly #forClients: TypedKeys = {
+    isEnding: () => this.#isEnding,
+    newKey: (dialect) => this.#newKey(dialect),
+    send: (key, planned, ended) => this.#send(key, planned, ended),
+  };
+  readonly #deletes: RetriedDeletes;
   #unanswered = 0;
   #isEnding = false;
 
@@ -73,6 +80,7 @@ export class TypedWorkload implements SideWorkload {
     this.#dependencies = dependencies;
     this.#random = dependencies.world.random('typed keys');
     this.#requests = new TypedRequests(dependencies);
+    this.#deletes = new RetriedDeletes(dependencies, this.#forClients, this.#requests);
     const kinds = this.#pick([2, 3, 6]);
     this.#kindsOfKey = Array.from({ length: kinds }, () => this.#pick(KINDS_OF_KEY));
     this.#open = Array.from({ length: this.#pick([2, 5, 10]) }, () => this.#newKey());
@@ -90,6 +98,7 @@ export class TypedWorkload implements SideWorkload {
         if (!key) continue;
         judge.check(() => expiries.stored(event.host, key.name));
         this.#runs.look(event.host, key.name);
+        this.#deletes.look(event.host, key.name);
       }
     });
     this.#keepReading(world.random('typed reads'));
@@ -101,12 +110,8 @@ export class TypedWorkload implements SideWorkload {
       if (hasTrueClocks(scenario)) judge.check(() => checkRemoval(key, w, history));
     });
     this.#keepChanging();
-    if (!hasTrueClocks(scenario)) return;
-    new Renewals(this.#dependencies, {
-      isEnding: () => this.#isEnding,
-      newKey: (dialect) => this.#newKey(dialect),
-      send: (key, planned, ended) => this.#send(key, planned, ended),
-    }).keepRenewing();
+    this.#deletes.keepDeleting();
+    if (hasTrueClocks(scenario)) new Renewals(this.#dependencies, this.#forClients).keepRenewing();
   }
 
   end(stepper: Stepper): void {
@@ -155,7 +160,9 @@ export class TypedWorkload implements SideWorkload {
       const view = reply.type === 'operated' ? viewOf(key, reply.results[0]!) : undefined;
       world.say(`final ${key.name} = ${shown(view)}`);
       const mayForgetRuns = this.#runs.isBeyondLimit(key.name);
-      if (view !== undefined) checkFinalView(key, view, { ...ending, mayForgetRuns });
+      const mayBeTruncated = this.#deletes.mayBeTruncated(key.name);
+      if (view !== undefined)
+        checkFinalView(key, view, { ...ending, mayForgetRuns, mayBeTruncated });
     }
   }
 
@@ -229,7 +236,7 @@ export class TypedWorkload implements SideWorkload {
   }
 
   #send(key: KeyWithDialect, planned: PlannedChange, ended?: (change: Change) => void): void {
-    const { kind, isPlain = false, ttlMs = DAY_MS, redisHost } = planned;
+    const { kind, isPlain = false, ttlMs = DAY_MS, copyOf } = planned;
     const change: Change = {
       id: key.changes.length,
       kind,
@@ -241,10 +248,11 @@ export class TypedWorkload implements SideWorkload {
       outcome: 'open',
       durable: [],
       saw: undefined,
+      copyOf,
     };
     key.changes.push(change);
     this.#unanswered += 1;
-    this.#requests.send(key, change, redisHost, () => {
+    this.#requests.send(key, change, planned, () => {
       this.#unanswered -= 1;
       ended?.(change);
     });

@@ -25,6 +25,7 @@ import {
 import type { CausalContext, RecordOfKey } from '../../../core/record/record.ts';
 import { entryOf } from '../../../core/record/vector.ts';
 import { expiryOf } from '../../../core/datatypes/content.ts';
+import { deleteTimeOf, withDeleteTime } from '../../../core/datatypes/late-deletes.ts';
 import { beginningOf } from '../../../core/datatypes/record-state.ts';
 import { MissingSegment, orMissing } from '../../../core/datatypes/segments/segment.ts';
 import type { State } from '../../../core/datatypes/state.ts';
@@ -210,7 +211,9 @@ export class Replica {
     const mintNext = (nextState: State): MintReply => {
       const objection = this.#parts.objectionTo?.(key);
       if (objection !== undefined) return refuse('NOT_READY', objection);
-      const typed = typedValueOf(nextState, (segment) => store.segments.keep(key, segment));
+      const typed = typedValueOf(withDeleteTime(nextState, before), (segment) =>
+        store.segments.keep(key, segment),
+      );
       const full = store.refusalOf(isDeleted(typed) ? 'delete' : 'put');
       if (full !== undefined) return refuse(full.code, full.message);
       const { actor } = next;
@@ -266,13 +269,13 @@ export class Replica {
   }
 
   /** The record after `put`, which is the same one if it knows the put already. Stores nothing. */
-  #written(put: PutCommand, { record, me }: StoredRecord, nowMs: number): Written | MintRefusal {
+  #written(put: PutCommand, { record, me }: StoredRecord, ownMs: number): Written | MintRefusal {
     const { clocks, limits, store } = this.#parts;
     const diskRefusal = store.refusalOf(put.value === 'tombstone' ? 'delete' : 'put');
     if (diskRefusal !== undefined) return refuse(diskRefusal.code, diskRefusal.message);
     const objection = this.#parts.objectionTo?.(put.key);
     if (objection !== undefined) return refuse('NOT_READY', objection);
-    const untimely = timeRefusal(put, clocks, nowMs, limits);
+    const untimely = timeRefusal(put, clocks, ownMs, limits);
     if (untimely !== undefined) return untimely;
     const context = this.contexts.ofPut(put);
     if (context instanceof CoterieError) return { type: 'refused', error: context };
@@ -289,9 +292,12 @@ export class Replica {
     const { value, putId, writtenAt, mode } = put;
     const expiresAt = value === 'tombstone' ? undefined : put.expiresAt;
     const isRetry = put.attempt > 1;
-    const latestMs = mode === 'causal' ? Infinity : latestDate(clocks, nowMs, limits);
-    const mint = { actor, putId, value, writtenAt, expiresAt, nowMs, mode, latestMs, isRetry };
+    const latestMs = mode === 'causal' ? Infinity : latestDate(clocks, ownMs, limits);
     const source = hasTyped(record) ? store.segments.sourceOf(put.key) : undefined;
+    // T12: a plain tombstone hides the strings before its dot, so a delay must not make that later.
+    const isTombstone = value === 'tombstone' && source === undefined;
+    const nowMs = (isTombstone ? deleteTimeOf({ context, writtenAt }) : undefined) ?? ownMs;
+    const mint = { actor, putId, value, writtenAt, expiresAt, nowMs, mode, latestMs, isRetry };
     const minting = source && {
       nowMs: clocks.nowMs(),
       next,
