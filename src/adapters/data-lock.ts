@@ -12,8 +12,16 @@
  * Between two containers, or a container and its host, neither works: there lmdb-claim.ts guards
  * the data file.
  */
-import { randomInt, randomUUID } from 'node:crypto';
-import { linkSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { randomInt } from 'node:crypto';
+import {
+  closeSync,
+  linkSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
 import type { Server } from 'node:net';
 import { resolve } from 'node:path';
@@ -92,15 +100,11 @@ export const lockDataDirectory = (dataDir: string): (() => void) => {
   }
 };
 
-/** The living process that has locked `dataDir`, if it is known. This keeps no lock. */
+/** The living process that has locked `dataDir`, if it is known. This takes no lock. */
 export const holderOfDataDirectory = (dataDir: string): number | undefined => {
   const path = resolve(dataDir, 'LOCK');
-  const pid = holderOf(path);
-  if (pid === undefined || !claimsPipe(path)) return pid;
-  const pipe = takeSocket(dataDir);
-  if (pipe === undefined || pipe === 'taken') return pid;
-  pipe.close();
-  return undefined;
+  const pipe = process.platform === 'win32' && claimsPipe(path) ? pipeOf(dataDir) : undefined;
+  return pipe === undefined || isHeld(pipe) ? holderOf(path) : undefined;
 };
 
 /** Undefined where there are neither abstract sockets nor named pipes. */
@@ -113,15 +117,26 @@ const takeSocket = (dataDir: string): Server | 'taken' | undefined => {
 };
 
 const takePipe = (dataDir: string): Server | 'taken' | undefined => {
-  const prefix = String.raw`\\.\pipe\coterie`;
+  const pipe = pipeOf(dataDir);
+  if (pipe === undefined) return undefined;
+  // Listening alone does not tell: Wine grants a pipe twice, and a sandbox may grant none.
+  if (isHeld(pipe)) return 'taken';
+  return listenAt(pipe) ?? (isHeld(pipe) ? 'taken' : undefined);
+};
+
+const pipeOf = (dataDir: string): string | undefined => {
   // The file ids of NTFS do not fit into a number, and some virtual drives have none.
   const { dev, ino = 0n } = statSync(dataDir, { bigint: true, throwIfNoEntry: false }) ?? {};
-  if (ino === 0n) return undefined;
-  // A sandbox may refuse all pipes, which must not look like a holder.
-  const trial = listenAt(`${prefix}-${randomUUID()}`);
-  if (trial === undefined) return undefined;
-  trial.close();
-  return listenAt(`${prefix}-${dev}-${ino}`) ?? 'taken';
+  return ino === 0n ? undefined : String.raw`\\.\pipe\coterie-${dev}-${ino}`;
+};
+
+const isHeld = (pipe: string): boolean => {
+  try {
+    closeSync(openSync(pipe, 'r'));
+    return true;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EBUSY';
+  }
 };
 
 const listenAt = (path: string): Server | undefined => {

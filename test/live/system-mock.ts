@@ -26,9 +26,14 @@ const refuse = (code, call) => {
 const { openSync, fsync, fsyncSync, readFileSync, rmSync } = fs;
 const { open } = fs.promises;
 const flagsOf = new Map();
+const isPipe = (path) => String(path).startsWith('\\\\.\\pipe\\');
 
 if (system === 'win32') {
   fs.openSync = (path, flags = 'r', mode) => {
+    if (isPipe(path)) {
+      const isHeld = readFileSync('/proc/net/unix', 'utf8').split(/[@\n]/).includes(path);
+      refuse(isHeld ? 'EBUSY' : 'ENOENT', 'open');
+    }
     const descriptor = openSync(path, flags, mode);
     flagsOf.set(descriptor, flags);
     return descriptor;
@@ -43,8 +48,11 @@ if (system === 'win32') {
 
   const { listen } = Server.prototype;
   Server.prototype.listen = function (where, ...rest) {
-    const isPipe = where?.path?.startsWith('\\\\.\\pipe\\');
-    return listen.call(this, isPipe ? { ...where, path: `\0${where.path}` } : where, ...rest);
+    return listen.call(
+      this,
+      isPipe(where?.path) ? { ...where, path: `\0${where.path}` } : where,
+      ...rest,
+    );
   };
   const { kill } = ChildProcess.prototype;
   ChildProcess.prototype.kill = function (signal = 'SIGTERM') {
