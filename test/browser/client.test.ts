@@ -15,10 +15,7 @@ import { gzipSync } from 'node:zlib';
 import type { BrowserContext, Page } from 'playwright-core';
 import { launchProfile } from '../../bench/support/chromium.ts';
 import type * as Library from '../../src/client/browser.ts';
-import { startNode } from '../../src/index.ts';
-import { eventually } from '../eventually.ts';
-import { isSettled } from '../release/build.ts';
-import { connect } from '../../src/client/index.ts';
+import { connect, startCluster } from '../nodes.ts';
 import { OPS } from '../../src/wire/client-messages.ts';
 import { LiveCluster } from '../live/harness.ts';
 import { suite } from '../suite.ts';
@@ -151,15 +148,10 @@ it('asks a node by message whether it is there, as a page can send no pings', as
 });
 
 it('keeps to the site of its first address, and moves when that is lost', async ({ page }) => {
-  const dir = mkdtempSync(join(tmpdir(), 'coterie-page-sites-'));
-  const common = { bootstrap: 'eu/a,us/b', n: 1, partitions: 2, logLevel: 'silent' } as const;
   const origins = [new URL(page.url()).origin];
-  const start = (id: string, seeds: string[]) =>
-    startNode({ ...common, id, dataDir: join(dir, id), seeds, origins });
-  cleanups.push(async () => rmSync(dir, { recursive: true, force: true }));
-  await using near = await start('a', []);
-  await using far = await start('b', [near.url]);
-  await eventually('the founding', () => isSettled(near.status()) && isSettled(far.status()));
+  const options = { bootstrap: 'eu/a,us/b', n: 1, partitions: 2, origins };
+  await using sites = await startCluster(['a', 'b'], options);
+  const [near, far] = sites.nodes;
   const client = await page.evaluateHandle(
     (urls) => {
       const db = globalThis.coterie.connect(urls, { scope: 'all' });

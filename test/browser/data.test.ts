@@ -7,9 +7,9 @@ import { launchChromium } from '../../bench/support/chromium.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { sortKey } from '../../src/client/index.ts';
 import { cbor } from '../../src/client/datatypes/codecs.ts';
-import { startNode } from '../../src/index.ts';
 import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { eventually } from '../eventually.ts';
+import { startCluster, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const data = suite('the Data view');
@@ -29,19 +29,9 @@ data.before(async () => {
     closed: {},
     blind: { faults: 'allowed' },
   };
-  for (const [id, options] of Object.entries(allowed)) {
-    nodes[id] = await startNode({
-      id,
-      dataDir: join(directory, id),
-      bootstrap: 'open,closed,blind',
-      seeds: Object.values(nodes).map(({ url }) => url),
-      partitions: 16,
-      strong: ['strong:'],
-      admin: '127.0.0.1:0',
-      logLevel: 'silent',
-      ...options,
-    });
-  }
+  const shared = { partitions: 16, strong: ['strong:'], admin: '127.0.0.1:0' };
+  const cluster = await startCluster(Object.keys(allowed), (id) => ({ ...shared, ...allowed[id] }));
+  for (const node of cluster.nodes) nodes[node.id] = node;
   db = nodes.closed.client();
   browser = await launchChromium();
   page = await browser.newPage({ viewport: { width: 1280, height: 860 } });
@@ -50,7 +40,7 @@ data.before(async () => {
   page.on('websocket', (socket) =>
     socket.on('framereceived', ({ payload }) => frames.push(payload)),
   );
-  await db.put(['ready', ''], '', { timeoutMs: 30_000 });
+  await db.put(['ready', ''], '');
 });
 
 data.after(async () => {
@@ -366,7 +356,7 @@ data('an increment is one request, with its write nested below it', async () => 
 });
 
 data('a strong key shows its version, and refuses an edit that was overtaken', async () => {
-  await db.put('strong:k', 'first', { timeoutMs: 30_000 });
+  await db.put('strong:k', 'first');
   await visit('open', { key: 'strong:k' });
   await says('value', 'strong, version 1');
   await button('edit').click();
@@ -417,10 +407,8 @@ data("with a tokens file, keys show only while the page has an admin's token", a
   const tokens = [{ name: 'ops', hash: tokenHash(nodeDigest, 'größe 1'), roles: ['admin'] }];
   writeFileSync(tokensFile, JSON.stringify({ tokens }));
   nodes.guarded = await startNode({
-    dataDir: join(directory, 'guarded'),
     partitions: 16,
     admin: '127.0.0.1:0',
-    logLevel: 'silent',
     security: { tokensFile },
   });
   await nodes.guarded.client().put('session:hush', 'x');

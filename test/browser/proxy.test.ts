@@ -1,22 +1,18 @@
 /** The inspector behind a reverse proxy that serves the admin port under `/ops/`. */
 import * as assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import { connect } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { WebSocketServer } from 'ws';
 import { launchChromium } from '../../bench/support/chromium.ts';
 import { openAdminListener } from '../../src/adapters/admin-listener.ts';
-import { startNode } from '../../src/index.ts';
 import { launch } from '../launch.ts';
+import { startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const proxied = suite('the inspector behind a proxy');
 const host = '127.0.0.1';
-const dataDir = mkdtempSync(join(tmpdir(), 'coterie-proxy-'));
 const servers = [];
 let node, browser, root;
 
@@ -42,7 +38,7 @@ const startProxy = async (port) => {
 };
 
 proxied.before(async () => {
-  node = await startNode({ id: 'n1', dataDir, admin: `${host}:0`, logLevel: 'silent' });
+  node = await startNode({ id: 'n1', admin: `${host}:0` });
   root = await startProxy(new URL(node.inspectorUrl).port);
   browser = await launchChromium();
 });
@@ -51,7 +47,6 @@ proxied.after(async () => {
   await browser.close();
   await node.stop();
   for (const server of servers) server.close(() => undefined);
-  rmSync(dataDir, { recursive: true, force: true });
 });
 
 proxied('each address of the page loads it, and asks for nothing outside the path', async () => {

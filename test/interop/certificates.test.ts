@@ -8,10 +8,10 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { connect, createServer } from 'node:tls';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
-import { startNode } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
 import { cli } from '../live/harness.ts';
+import { startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const certificates = suite('certificates and addresses');
@@ -150,7 +150,7 @@ const trustOnly = (...names) => writeFileSync(path('ca.pem'), names.map(textOf).
 const startMutual = (id, seeds) => {
   const security = { tlsCert: path(`${id}.pem`), tlsKey: path(`${id}.key`), tlsCa: path('ca.pem') };
   const founding = { bootstrap: 'c1,c2', partitions: 8 };
-  return startNode({ id, dataDir: path(id), seeds, security, logLevel: 'silent', ...founding });
+  return startNode({ id, dataDir: path(id), seeds, security, ...founding });
 };
 
 certificates('an authority is replaced by reloads, and new links form at each step', async () => {

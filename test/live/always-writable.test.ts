@@ -1,7 +1,7 @@
 /** Real processes and the real client, while nodes are dead, cut off, or replaced by strangers. */
 import * as assert from 'node:assert/strict';
-import { addWinsMap, connect } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
+import { addWinsMap } from '../../src/client/index.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 
@@ -30,7 +30,7 @@ writable(
       );
       const degraded = [];
       for (const coordination of ['server', 'owner', 'client'] as const) {
-        await using db = connect(cluster.urls.slice(0, 3), { coordination, timeoutMs: 30_000 });
+        await using db = connect(cluster.urls.slice(0, 3), { coordination });
         await db.get('so that the ring is known');
         const reads = await Promise.all(keys.map((key) => db.get(key)));
         degraded.push(keys.filter((_, at) => reads[at]!.degraded));
@@ -42,7 +42,7 @@ writable(
       );
       assert.deepEqual(degraded, [expected, expected, expected]);
 
-      await using db = connect(cluster.urls.slice(0, 3), { timeoutMs: 30_000 });
+      await using db = connect(cluster.urls.slice(0, 3));
       const forbidden = await cli(['get', expected[0]!, '--no-degraded'], cluster.urls[0]);
       assert.match(forbidden.stderr, /QUORUM_NOT_MET/);
       const updates = await Promise.all(
@@ -91,7 +91,6 @@ writable('after a failover nothing is written to another cluster on a known port
       id: 'n2',
       dataDir: cluster.dataDir('stranger'),
       listen,
-      logLevel: 'silent',
     });
     const passedOver = new Promise((resolve) =>
       db.on(

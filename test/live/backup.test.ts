@@ -9,9 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { statusAmong } from '../../src/cli/backup/sources.ts';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
-import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import {
   FILE_HEAD,
@@ -24,6 +22,7 @@ import { bytesOfKey, keyOfText } from '../../src/core/base/ids.ts';
 import { encodeRecord } from '../../src/core/record/record-bytes.ts';
 import { EMPTY_RECORD } from '../../src/core/record/record.ts';
 import { partitionOf } from '../../src/core/ring/ring.ts';
+import { connect, startCluster, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli, startCli } from './harness.ts';
 
@@ -77,33 +76,17 @@ const withThree = async (
   word: string,
   body: (url: string, client: Client, way: { readonly lost: number }) => Promise<void>,
 ): Promise<void> => {
-  const ids = ['n1', 'n2', 'n3'];
-  const ports = await freePorts(ids.length);
-  const urls = ports.map((port) => `ws://127.0.0.1:${port}`);
+  const ports = await freePorts(3);
   const way = await lossyWayTo(ports[2]!, word);
-  const nodes = await Promise.all(
-    ids.map((id, i) =>
-      startNode({
-        id,
-        dataDir: join(dir, word, id),
-        logLevel: 'silent',
-        partitions: PARTITIONS,
-        bootstrap: ids.join(),
-        listen: `127.0.0.1:${ports[i]}`,
-        seeds: urls.filter((_, other) => other !== i),
-        ...(i === 2 ? { advertise: way.url } : {}),
-      }),
-    ),
-  );
   try {
-    for (const node of nodes) {
-      for await (const status of node.client().statuses({ everyMs: 25 })) {
-        if (status['incomplete'] === 0) break;
-      }
-    }
-    await body(urls[0]!, nodes[0]!.client(), way);
+    await using three = await startCluster(3, (_, i) => ({
+      partitions: PARTITIONS,
+      listen: `127.0.0.1:${ports[i]}`,
+      seeds: ports.toSpliced(i, 1).map((port) => `ws://127.0.0.1:${port}`),
+      advertise: i === 2 ? way.url : undefined,
+    }));
+    await body(three.urls[0]!, three.nodes[0]!.client(), way);
   } finally {
-    await Promise.all(nodes.map((node) => node.stop()));
     way.server.close();
   }
 };
@@ -130,11 +113,7 @@ backups('waits once for a node that falls silent, as long as the others are enou
 );
 
 backups('finds the nodes again by way of its sources, once the node of --url is gone', async () => {
-  await using node = await startNode({
-    id: 'n1',
-    dataDir: join(dir, 'source'),
-    logLevel: 'silent',
-  });
+  await using node = await startNode({ id: 'n1', dataDir: join(dir, 'source') });
   await using gone = connect(`ws://127.0.0.1:${(await freePorts(1))[0]}`, { timeoutMs: 500 });
   assert.equal((await statusAmong(gone, [{ client: node.client() }])).node, 'n1');
   await assert.rejects(statusAmong(gone, []), /127\.0\.0\.1/);
@@ -159,7 +138,7 @@ backups(
     const [port] = await freePorts(1);
     const way = await lossyWayTo(port!, TAKEN);
     const node = await startNode({
-      ...{ id: 'n1', dataDir: join(dir, 'silent'), logLevel: 'silent', partitions: PARTITIONS },
+      ...{ id: 'n1', dataDir: join(dir, 'silent'), partitions: PARTITIONS },
       ...{ listen: `127.0.0.1:${port}`, advertise: way.url },
     });
     try {
@@ -179,9 +158,7 @@ backups(
 
 backups('restore merges what is sound of a damaged backup, and names the rest', async () => {
   const [cut, torn] = [join(dir, 'cut'), join(dir, 'torn')];
-  const node = await startNode({
-    ...{ id: 'solo', dataDir: join(dir, 'solo'), logLevel: 'silent', partitions: PARTITIONS },
-  });
+  const node = await startNode({ id: 'solo', dataDir: join(dir, 'solo'), partitions: PARTITIONS });
   try {
     for (const key of KEYS) await node.client().put(key, 'v');
     assert.equal((await cli(['backup', cut], node.url)).code, 0);
@@ -203,7 +180,7 @@ backups('restore merges what is sound of a damaged backup, and names the rest', 
     [cut, `1 records, the manifest says ${records}`],
     [torn, 'the file is cut short'],
   ] as const) {
-    const fresh = await startNode({ dataDir: `${folder}-data`, id: 'new', logLevel: 'silent' });
+    const fresh = await startNode({ dataDir: `${folder}-data`, id: 'new' });
     try {
       const { code, stdout } = await cli(['restore', folder], fresh.url);
       assert.equal(code, 1, stdout);
@@ -225,7 +202,9 @@ backups('a backup that was interrupted, or holds a part only, is called that', a
   mkdirSync(begun);
   writeFileSync(join(begun, 'p00000.records.part'), '');
   const node = await startNode({
-    ...{ id: 'solo', dataDir: join(dir, 'parted'), logLevel: 'silent', partitions: PARTITIONS },
+    id: 'solo',
+    dataDir: join(dir, 'parted'),
+    partitions: PARTITIONS,
   });
   try {
     assert.equal((await cli(['backup', part, '--partition', '1-3'], node.url)).code, 0);
@@ -252,7 +231,7 @@ backups(
     const cluster = await LiveCluster.start(3, ['--partitions', '32']);
     try {
       await cluster.startStranger('n4');
-      await using db = connect(cluster.urls.slice(0, 3), { timeoutMs: 60_000 });
+      await using db = connect(cluster.urls.slice(0, 3));
       const keys = Array.from({ length: 1500 }, (_, i) => (i % 3 ? `k:${i}` : ['k:group', `${i}`]));
       for (let at = 0; at < keys.length; at += 100) {
         await Promise.all(keys.slice(at, at + 100).map((key) => db.put(key, 'v'.repeat(100))));
@@ -310,7 +289,6 @@ backups('comes through a link on which a few whole pages would take too long', a
   const url = `ws://127.0.0.1:${way.address().port}`;
   await using node = await startNode({
     dataDir: join(dir, 'narrow'),
-    logLevel: 'silent',
     partitions: 4,
     listen: `127.0.0.1:${port}`,
     advertise: url,
@@ -325,7 +303,7 @@ backups('comes through a link on which a few whole pages would take too long', a
 });
 
 backups('a folder is no pipe, and a pipe gets no codes of a terminal', async () => {
-  await using node = await startNode({ dataDir: join(dir, 'piped'), logLevel: 'silent' });
+  await using node = await startNode({ dataDir: join(dir, 'piped') });
   for (const name of ['-', '']) {
     const { code, stderr } = await cli(['backup', name], node.url);
     assert.equal(code, 2, stderr);

@@ -2,7 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect } from '../../src/client/index.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { startLocalCluster } from './by-hand.ts';
 
@@ -10,7 +10,7 @@ const byHand = suite('a node started by hand');
 
 byHand('it is not called dead, and its directory is wiped only once it has ended', async () => {
   await using cluster = await startLocalCluster();
-  await using client = connect(cluster.nodes[0]!.url, { timeoutMs: 20_000 });
+  await using client = connect(cluster.nodes[0]!.url);
   const apply = (type: string) => client.admin('fault.apply', { fault: { type, node: 'n3' } });
   const marker = join(cluster.data, 'n3', 'marker');
   writeFileSync(marker, '');

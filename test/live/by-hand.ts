@@ -2,10 +2,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connect } from '../../src/client/index.ts';
 import type { FaultsView } from '../../src/inspector/data/records.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
+import { connect } from '../nodes.ts';
 
 type Started = { id: string; site: string; pid: number; url: string; inspector: string };
 

@@ -7,9 +7,9 @@ import type { Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
-import { connect } from '../../src/client/index.ts';
 import { eventually } from '../eventually.ts';
 import { MAIN, launch } from '../launch.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { cli, startCli } from './harness.ts';
 

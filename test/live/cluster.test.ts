@@ -4,9 +4,8 @@ import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { assertEqualOnDisk } from './disks.ts';
 import { LiveCluster, cli } from './harness.ts';
@@ -44,7 +43,7 @@ const each = async <T>(items: Iterable<T>, task: (item: T, index: number) => Pro
 const readBack = async (client: Client, values: Map<string, Uint8Array>, r: number) => {
   let wrong = 0;
   await each(values, async ([key, value]) => {
-    const read = await client.get(key, { r, timeoutMs: 20_000 });
+    const read = await client.get(key, { r });
     if (read.values.length !== 1 || !Buffer.from(value).equals(read.values[0]!)) wrong += 1;
   });
   return wrong;
@@ -55,7 +54,7 @@ live('a node is killed and restarted under load, and no acknowledged file is los
   try {
     const values = files();
     assert.ok(values.size > 1000, `only ${values.size} files to write`);
-    await using client = connect(cluster.urls, { timeoutMs: 20_000 });
+    await using client = connect(cluster.urls);
     const third = Math.floor(values.size / 3);
     let changing: Promise<void> = Promise.resolve();
     await each(values, async ([key, value], index) => {
@@ -73,13 +72,13 @@ live('a node is killed and restarted under load, and no acknowledged file is los
     for (const id of cluster.ids) {
       await cluster.stop(id);
       const others = cluster.urls.filter((url) => url !== cluster.urlOf(id));
-      await using reader = connect(others, { timeoutMs: 20_000 });
+      await using reader = connect(others);
       assert.equal(await readBack(reader, values, 2), 0, `with ${id} stopped`);
       await reader.close();
       await cluster.startNode(id);
       await cluster.until(({ nodes }) => nodes.every(({ health }) => health === 'healthy'));
     }
-    await using reader = connect(cluster.urls, { timeoutMs: 20_000 });
+    await using reader = connect(cluster.urls);
     assert.equal(await readBack(reader, values, 3), 0, 'from all three');
     await reader.close();
     await cluster.until((status) => status.coordinators === 0 && status.buffered === 0);
@@ -269,10 +268,7 @@ live(
   async () => {
     const dir = mkdtempSync(join(tmpdir(), 'coterie-alone-'));
     try {
-      await using node = await startNode({
-        dataDir: join(dir, 'alone'),
-        logLevel: 'silent',
-      });
+      await using node = await startNode({ dataDir: join(dir, 'alone') });
       const client = node.client();
       await client.put('k', 'v');
       assert.deepEqual((await client.get('k')).texts(), ['v']);

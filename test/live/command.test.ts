@@ -5,9 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { bytesText } from '../../src/core/base/bytes-text.ts';
 import { tableText } from '../../src/cli/shared/table.ts';
-import { connect } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import { launch } from '../launch.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { cli, startCli } from './harness.ts';
 
@@ -88,7 +87,7 @@ command('tables stay in line under wide characters, and no byte is broken', () =
 });
 
 command('tables list nodes as people count them: n2 before n10', async () => {
-  const own = { id: 'n1', dataDir: join(dir, 'counted'), logLevel: 'silent' } as const;
+  const own = { id: 'n1', dataDir: join(dir, 'counted') } as const;
   await using node = await startNode({ ...own, listen: ':0', bootstrap: 'n1,n10,n2' });
   for (const args of [['status'], ['ring', 'show'], ['plan', 'set-n', '2']]) {
     const { stdout, stderr } = await cli(args, node.url);
@@ -98,7 +97,7 @@ command('tables list nodes as people count them: n2 before n10', async () => {
 });
 
 command('a change of membership names the moves to follow only if there are any', async () => {
-  const own = { id: 'n1', dataDir: join(dir, 'unmoved'), logLevel: 'silent' } as const;
+  const own = { id: 'n1', dataDir: join(dir, 'unmoved') } as const;
   await using node = await startNode({ ...own, listen: ':0', bootstrap: 'n1,n2,n3' });
   const change = async (...args: readonly string[]): Promise<string> =>
     (await cli(['node', ...args, '--yes'], node.url)).stdout;
@@ -111,7 +110,7 @@ command('a change of membership names the moves to follow only if there are any'
 command(
   'the note of a newcomer lets it in with the zone and weight it was started with',
   async () => {
-    const own = { id: 'n4', logLevel: 'silent', seeds: ['ws://127.0.0.1:1'] } as const;
+    const own = { id: 'n4', seeds: ['ws://127.0.0.1:1'] } as const;
     const noteOf = async (place: { readonly zone?: string; readonly weight?: number }) => {
       await using node = await startNode({ ...own, ...place, dataDir: join(dir, 'newcomer') });
       return node.status().notes.find((note) => note.startsWith('n4 is no member yet'));
@@ -122,7 +121,7 @@ command(
 );
 
 command('too few nodes are told with the names of those missing', async () => {
-  const own = { id: 'n1', dataDir: join(dir, 'few'), logLevel: 'silent' } as const;
+  const own = { id: 'n1', dataDir: join(dir, 'few') } as const;
   await using node = await startNode({ ...own, listen: ':0', bootstrap: 'n1,n2,n3' });
   for (const args of [['put', 'cart', 'milk'], ['get', 'cart'], ['scan']]) {
     const { code, stderr } = await cli(args, node.url);

@@ -7,15 +7,15 @@ import { failure } from '../../src/cli/data/data.ts';
 import { programFor } from '../../src/cli/program.ts';
 import { siteOfEachNode } from '../../src/cli/run/site-sizes.ts';
 import { CoterieError, sortKey } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
+import { startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { cli } from './harness.ts';
 
 const commands = suite('everyday commands');
 const dataDir = mkdtempSync(join(tmpdir(), 'coterie-everyday-'));
-const options = { id: 'a', dataDir, partitions: 16, logLevel: 'silent', strong: ['lock:'] };
+const options = { id: 'a', dataDir, partitions: 16, strong: ['lock:'] };
 const AS_TERMINAL = ['--import', 'data:text/javascript,process.stdout.isTTY=true'];
 let node;
 let db;

@@ -4,8 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connect } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { cli } from './harness.ts';
 import { ON_TERMINAL, typed } from './typed.ts';
@@ -14,7 +13,7 @@ const test = suite('keys and values on the command line');
 let dir, node, db;
 test.before(async () => {
   dir = mkdtempSync(join(tmpdir(), 'coterie-typed-'));
-  node = await startNode({ dataDir: join(dir, 'data'), logLevel: 'silent', partitions: 4 });
+  node = await startNode({ dataDir: join(dir, 'data'), partitions: 4 });
   db = node.client();
 });
 test.after(async () => {

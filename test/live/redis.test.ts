@@ -6,11 +6,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { connect } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { redisAddressOf } from '../../src/server/redis.ts';
 import { eventually } from '../eventually.ts';
+import { connect, startNode } from '../nodes.ts';
 import { FAULTS, startNodes } from '../redis/nodes.ts';
 import { CLOSED, NIL, encoded, respClient } from '../redis/resp-client.ts';
 import { suite } from '../suite.ts';
@@ -18,7 +17,6 @@ import { CA, N1_CERT, N1_KEY } from './certificates.ts';
 import { cli, startCli } from './harness.ts';
 
 const redis = suite('Redis ports of real nodes');
-const PATIENT = { timeoutMs: 60_000 };
 
 const dir = mkdtempSync(join(tmpdir(), 'coterie-redis-files-'));
 let cluster, db, connections;
@@ -57,7 +55,7 @@ redis('SCAN gives each key once, with its cursor at any node, and no rows of gro
     'SET deleted v',
     'DEL deleted',
   ]);
-  await db.put(['k', 'row'], 'v', PATIENT);
+  await db.put(['k', 'row'], 'v');
   assert.equal(await connections[1].call('DBSIZE'), ':150');
   const found = [];
   let [cursor, calls] = ['0', 0];
@@ -87,14 +85,14 @@ redis('SCAN does not count deleted and expired keys, and still keeps to COUNT', 
 redis('FLUSHDB spares strong keys and the rows of groups', async () => {
   const [{ call, pipeline }] = connections;
   await pipeline(['SET strong:held me', 'SADD plain a']);
-  await db.put(['group', 'row'], 'v', PATIENT);
+  await db.put(['group', 'row'], 'v');
   await eventually(
     'the strong key is listed',
     async () => (await call('KEYS strong:held')).length === 2,
   );
   const replies = await pipeline(['FLUSHDB', 'FLUSHALL', 'KEYS *', 'GET strong:held']);
   assert.deepEqual(replies, ['+OK', '+OK', ['*', '$strong:held'], '$me']);
-  assert.equal((await db.get(['group', 'row'], PATIENT)).text(), 'v');
+  assert.equal((await db.get(['group', 'row'])).text(), 'v');
 });
 
 redis('a database is scanned page by page, beside keys and groups of the same names', async () => {
@@ -104,7 +102,7 @@ redis('a database is scanned page by page, beside keys and groups of the same na
     .toSorted();
   const fill = ['MSET', ...names.flatMap((name) => [name, 'v'])];
   await pipeline([fill, 'SELECT 3', fill, 'SET other v', 'SELECT 2', fill]);
-  await Promise.all(names.map((name) => db.put([name, 'row'], 'v', PATIENT)));
+  await Promise.all(names.map((name) => db.put([name, 'row'], 'v')));
   assert.match(await call('CLIENT INFO'), / db=2 /);
   const found = [];
   let cursor = '0';
@@ -115,7 +113,7 @@ redis('a database is scanned page by page, beside keys and groups of the same na
   } while (cursor !== '0');
   assert.deepEqual(found.toSorted(), names);
   for (const options of [{}, { groups: true }, { database: 3 }]) {
-    const listed = await namesIn(db.scan({ ...PATIENT, ...options, prefix: 'same', pageSize: 2 }));
+    const listed = await namesIn(db.scan({ ...options, prefix: 'same', pageSize: 2 }));
     assert.deepEqual(listed, names);
   }
 });
@@ -130,7 +128,7 @@ redis('the command reaches a database with --db', async () => {
 });
 
 redis('a native client names, watches and scans the keys of a database', async () => {
-  await using remote = await connect(cluster.nodes[2].url, PATIENT);
+  await using remote = await connect(cluster.nodes[2].url);
   const { pipeline } = cluster.connect(1);
   const key = { database: 5, name: 'named' };
   const { context } = await remote.put(key, 'native');
@@ -156,18 +154,18 @@ for (const kind of ['plain', 'strong']) {
     const bytes = Buffer.from(numbers(256));
     const key = `${kind}:${bytes.toString('latin1')}`;
     const nativeKey = Buffer.from(key, 'latin1');
-    await db.put(nativeKey, bytes, PATIENT);
+    await db.put(nativeKey, bytes);
     const replies = await connections[1].pipeline([
       ['GET', key],
       ['SET', key, '\0\xff'],
     ]);
     assert.deepEqual(replies, [`$${bytes.toString('latin1')}`, '+OK']);
-    const { values, context } = await db.get(nativeKey, PATIENT);
+    const { values, context } = await db.get(nativeKey);
     assert.deepEqual(
       values.map((value) => [...value]),
       [[0, 255]],
     );
-    await db.put(nativeKey, '5', { context, ...PATIENT });
+    await db.put(nativeKey, '5', { context });
     assert.equal(await connections[2].call(['INCR', key]), ':6');
   });
 
@@ -369,7 +367,7 @@ redis('a token that expires loses its idle connections, on the client port too',
   assert.equal(await own.connect().call('AUTH brief'), '+OK');
   const native = await connect(node.url, { token: 'brief' });
   try {
-    await native.get('k', PATIENT);
+    await native.get('k');
     const expires = new Date(Date.now() + 300).toISOString();
     fileOf('brief', JSON.stringify({ tokens: [{ ...entry, expires }] }));
     node.reload();
@@ -383,7 +381,6 @@ redis('a token that expires loses its idle connections, on the client port too',
 redis('it limits its connections, closes those of HTTP, and has metrics of that', async () => {
   await using own = await startNodes(1, {
     admin: '127.0.0.1:0',
-    logLevel: 'silent',
     config: { links: { connectionsMax: 2 } },
   });
   const [client, page] = [own.connect(), own.connect()];

@@ -1,8 +1,8 @@
 /** `coterie shell` and `coterie scan`, as somebody types them. */
 import * as assert from 'node:assert/strict';
 import { buffer } from 'node:stream/consumers';
-import { connect } from '../../src/client/index.ts';
 import { launch } from '../launch.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli, startCli } from './harness.ts';
 

@@ -7,11 +7,11 @@ import { connect as connectTcp } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { WebSocket } from 'ws';
-import { connect, signToken } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
+import { signToken } from '../../src/client/index.ts';
 import { encodeClientRequest } from '../../src/wire/request-encoder.ts';
 import { eventually } from '../eventually.ts';
 import { MAIN } from '../launch.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const signed = suite('signed tokens at a real node');
@@ -47,7 +47,7 @@ signed.before(async () => {
   coterie(`${ADD} --new-key old.key`);
   coterie('token add --file tokens.json --name other --role read');
   const listeners = { redis: '127.0.0.1:0', admin: '127.0.0.1:0' };
-  const options = { ...listeners, partitions: 8, security: { tokensFile }, logLevel: 'silent' };
+  const options = { ...listeners, partitions: 8, security: { tokensFile } };
   node = await startNode({ dataDir: join(dir, 'data'), ...options });
 });
 
@@ -89,7 +89,7 @@ signed('the command signs a token that works at the client port, and nowhere els
 });
 
 signed('a burst is slowed down and served, and a flood is cut off', async () => {
-  await using db = connect(node.url, { token: tokenOf('5'), timeoutMs: 30_000, retriesMax: 0 });
+  await using db = connect(node.url, { token: tokenOf('5'), retriesMax: 0 });
   await Promise.all(Array.from({ length: 300 }, (_, at) => db.get(`user:5:${at}`)));
   const flood = await greeted(tokenOf('6'));
   for (let id = 2; id < 20_000; id++) flood.send(encodeClientRequest(id, { type: 'ping' }));

@@ -3,19 +3,18 @@ import * as assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { startNode } from '../../src/index.ts';
 import { loadPassedMs, passedTimeOps } from '../../src/node/storage/meta/passed-time.ts';
 import { compactDataDirectory, verifyDataDirectory } from '../../src/server/offline.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { eventually } from '../eventually.ts';
+import { nodesIn } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const files = suite('the data file');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-space-'));
 files.after(() => rmSync(dir, { recursive: true, force: true }));
 
-const start = (name: string) =>
-  startNode({ dataDir: join(dir, name), logLevel: 'silent', partitions: 4 });
+const start = nodesIn(dir, { partitions: 4 });
 const fileOf = (name: string): string => join(dir, name, 'coterie.mdb');
 const holds = (name: string, text: string): boolean => readFileSync(fileOf(name)).includes(text);
 

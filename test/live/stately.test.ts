@@ -10,10 +10,10 @@ import { WebSocket } from 'ws';
 import { LONG_LIVED } from '../../actors/long-lived.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
-import { startNode } from '../../src/index.ts';
 import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
+import { startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { cli } from './harness.ts';
 
@@ -44,7 +44,7 @@ const startRelay = async () => {
 
 const startOwnNode = () => {
   const security = { tokensFile: join(dir, 'tokens.json') };
-  return startNode({ id: 'n1', dataDir: join(dir, 'n1'), admin, security, logLevel: 'silent' });
+  return startNode({ id: 'n1', dataDir: join(dir, 'n1'), admin, security });
 };
 
 /** What a viewer hears from now on, after what the relay has kept. */

@@ -5,15 +5,14 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { openLmdbStorage } from '../../src/adapters/lmdb-storage.ts';
-import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import type { StorageOp } from '../../src/ports/storage.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { eventually } from '../eventually.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
-import { DEADLINE_MS, startLoneNode } from './lone-node.ts';
+import { startLoneNode } from './lone-node.ts';
 
 const trouble = suite('trouble is seen');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-trouble-'));
@@ -74,7 +73,7 @@ if (spawnSync('prlimit', ['--version']).error === undefined) {
       assert.ok((await node.metric('coterie_connections_refused_total{reason="descriptors"')) > 0);
       assert.equal((await node.page('/livez')).status, 200);
     });
-    await using later = connect(node.url, { timeoutMs: DEADLINE_MS });
+    await using later = connect(node.url);
     assert.equal((await later.get('cart')).values.length, 1);
   });
 
@@ -105,9 +104,9 @@ const FIXED_SIZE_KEYS = 0x20;
 
 /** Stores KEYS and flips `bit` in the flags of a page. Returns a key of it, then all it may hold. */
 const damage = async (dataDir: string, bit: number): Promise<readonly string[]> => {
-  const node = await startNode({ id: 'n1', dataDir, logLevel: 'silent' });
+  const node = await startNode({ id: 'n1', dataDir });
   const client = node.client();
-  await Promise.all(KEYS.map((key) => client.put(key, 'milk', { timeoutMs: DEADLINE_MS })));
+  await Promise.all(KEYS.map((key) => client.put(key, 'milk')));
   await node.stop();
   // Rows in the write log would be read from memory.
   const logged = openStorage(dataDir);
@@ -150,7 +149,7 @@ trouble('a page that LMDB cannot read shows at the first get, and spoils no othe
   const lost = await damage(dataDir, LEAF);
   await using node = await startLoneNode(dataDir);
   await eventually('it is ready', async () => (await node.page('/readyz')).ok);
-  await using client = connect(node.url, { retriesMax: 0, timeoutMs: DEADLINE_MS });
+  await using client = connect(node.url, { retriesMax: 0 });
   const reads = await Promise.allSettled(KEYS.map((key) => client.get(key)));
   const failed = KEYS.filter((_, i) => reads[i]!.status === 'rejected');
   assert.ok(failed.includes(lost[0]!));
