@@ -56,7 +56,7 @@ export const portWith = ({
     isCatchingUp: () => time.nowMs < stalledAt.at(-1) + 100,
   };
   const stages = new Stages(clock, { log: assert.fail });
-  const router = { isFull: () => asked.length >= capacity };
+  const router = { isFull: () => asked.length >= capacity, blockingReads: () => 0 };
   const line = new WaitingLine({ clock, stages, turns, router, nursery: { refused() {} } });
   const throttled = (request, reply, deadline) => {
     if (line.takes(request, reply, deadline, throttled)) return;

@@ -35,7 +35,7 @@ const queuedAt = ({ hosts }) =>
 const send = ({ hosts, clock }, connection, request, leftMs = request.timeoutMs) => {
   const [{ handler }, sent, sentMs] = [hosts[0].node, {}, clock.nowMs];
   const deadline = handler.deadlineOf({ ...request, timeoutMs: leftMs });
-  deadline.caller = connection && { connection };
+  deadline.caller = connection && { connection, isRedis: connection === 'redis' };
   const hear = (reply) =>
     Object.assign(sent, { reply, code: codeOf(reply), ms: clock.nowMs - sentMs });
   handler.handle(request, hear, deadline);
@@ -59,6 +59,46 @@ stories('a burst is served whole, and another connection does not wait behind it
   world.clock.advance(1000);
   assert.deepEqual([codesOf([...burst, single]), queuedAt(world)], [['value'], 0]);
   assert.ok(single.ms < burst[1000].ms);
+});
+
+stories('reads of one key wait for half of the throttle, and all else passes them', () => {
+  const { world } = typed();
+  const burst = numbered(2000, (at) => send(world, 1 + (at % 4), getOf('hot')));
+  assert.equal(queuedAt(world), 2000 - 128);
+  const others = [send(world, 'other', getOf()), send(world, 'other', putOf(world, 'hot'))];
+  world.clock.advance(0);
+  assert.equal(queuedAt(world), 2000 - 128);
+  assert.equal(send(world, 'hasty', getOf('hot', 40)).reply.details.sameKey, 128);
+  world.hosts[0].clock.pause(60);
+  world.clock.advance(1000);
+  assert.deepEqual(codesOf([...burst, ...others]), ['value', 'applied']);
+});
+
+/** Overloads a node with puts from `connectionAt`, and returns those and the requests of `other`. */
+const besideFlood = (connectionAt, other, everyMs) => {
+  const world = typed({ nodes: 1, config: { coordinatorsMax: 32 } }).world;
+  fill(world, 50);
+  const [flood, others] = [[], []];
+  for (let ms = 0; ms < 3000; ms++) {
+    world.clock.advance(1);
+    flood.push(send(world, connectionAt(ms), putOf(world)));
+    if (ms > 1500 && ms % everyMs === 0) others.push(send(world, other, putOf(world)));
+  }
+  world.clock.advance(6000);
+  return { flood, others };
+};
+
+stories('a light client is served beside a flood', () => {
+  for (const connectionAt of [() => 'redis', (ms) => 1 + (ms % 3)])
+    assert.deepEqual(codesOf(besideFlood(connectionAt, 'light', 70).others), ['applied']);
+});
+
+stories('many small clients are shed together, and do not starve Redis commands', () => {
+  const { flood, others } = besideFlood((ms) => 1 + ms, 'redis', 10);
+  const late = flood.slice(2500);
+  assert.ok(late.filter(({ ms }) => ms === 0).length > late.length / 2);
+  assert.deepEqual(codesOf(others), ['applied']);
+  assert.ok(others.slice(-50).every(({ ms }) => ms < 250));
 });
 
 stories('a get does not overtake the write before it', () => {

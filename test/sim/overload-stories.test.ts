@@ -12,7 +12,7 @@ const getOf = (key: string): HandledRequest => ({
 });
 
 stories(
-  'a node that was late within a second takes eight for a key, and batches up to half its room',
+  'a node that was late within a second takes eight writes for a key, and batches up to half its room',
   () => {
     const { world, putOf } = cluster();
     const { clock, hosts } = world;
@@ -27,9 +27,11 @@ stories(
       return answers.filter((code) => code === 'OVERLOADED').length;
     };
     const gets = Array.from({ length: 80 }, () => getOf('hot'));
+    const puts = () =>
+      gets.map((_, i) => putOf(0, `${i}`, { key: keyOfText('batched'), mode: 'last-write-wins' }));
     const retry = { key: keyOfText('hot'), attempt: 2 };
     const retries = Array.from({ length: 20 }, (_, i) => putOf(0, `${i}`, retry));
-    assert.equal(refusedOf(gets), 0, 'in time: whoever asks is let in');
+    assert.equal(refusedOf(puts()), 0, 'in time: whoever asks is let in');
 
     // While somebody waits it looks at itself, and stands still meanwhile.
     world.ask(hosts[0]!, getOf('hot'), () => undefined);
@@ -39,13 +41,14 @@ stories(
 
     assert.equal(refusedOf(retries), 12);
     assert.equal(refusedOf(retries), 12, 'who has an answer waits no more');
-    assert.equal(refusedOf([...gets.slice(0, 4), ...retries]), 16, 'whatever they ask for');
-    const admitted = gets.length - refusedOf(gets);
+    assert.equal(refusedOf([...gets.slice(0, 4), ...retries]), 12, 'reads do not count');
+    const admitted = gets.length - refusedOf(puts());
     assert.ok(admitted >= 45 && admitted <= 64, 'half of a room that grows back from 90 to 128');
+    assert.equal(refusedOf(gets), 0);
     assert.equal(refusedOf(Array.from({ length: 100 }, (_, i) => getOf(`other ${i}`))), 0);
 
     clock.advance(1000);
-    assert.equal(refusedOf(gets), 0, 'that was long ago');
+    assert.equal(refusedOf(puts()), 0, 'that was long ago');
   },
 );
 

@@ -120,8 +120,10 @@ export class Router {
   /** Starts the coordinators of requests that are checked and counted already. */
   readonly shared: SharedCoordinators;
   readonly #batches: Batches;
-  readonly #crowds = new Crowds();
-  /** Those of them that are in batches. */
+  readonly #reads = new Crowds();
+  /** These include repairs, and puts that are still reading. */
+  readonly #writes = new Crowds();
+  /** The writes that are in batches. */
   readonly #batched = new Crowds();
   /** The most puts that waited here at once, in this turn and in the one before. */
   #together = { turn: 0, most: 0, mostBefore: 0 };
@@ -215,17 +217,27 @@ export class Router {
     return this.#parts.nursery.isFull || this.#throttle.isFull(headroom);
   }
 
-  /** Why a request for `key` cannot be taken now, if so. */
+  /** Why a write of `key` cannot be taken now, if so. */
   overload(key: Key, headroom = 0): FailedReply | undefined {
+    const { fingerprint } = this.#parts.ring.placeOf(key);
+    return this.#refusal(this.#writes.of(fingerprint), this.#batched.of(fingerprint), headroom);
+  }
+
+  #refusal(writes = 0, batched = 0, headroom = 0): FailedReply | undefined {
     const { nursery } = this.#parts;
     if (nursery.isFull) return overloaded(nursery.alive);
-    const { fingerprint } = this.#parts.ring.placeOf(key);
-    const alike = this.#crowds.of(fingerprint);
-    return this.#throttle.refusal(alike, this.#batched.of(fingerprint), headroom);
+    return this.#throttle.refusal(writes, batched, headroom);
+  }
+
+  /** Returns the number of unanswered reads of `key` if a further one must wait for them, or else 0. */
+  blockingReads(key: Key): number {
+    const reads = this.#reads.of(this.#parts.ring.placeOf(key).fingerprint);
+    return this.#throttle.isFullOfReads(reads) ? reads : 0;
   }
 
   #isHot(key: Key): boolean {
-    return this.#crowds.of(this.#parts.ring.placeOf(key).fingerprint) >= HOT_FROM.value;
+    const { fingerprint } = this.#parts.ring.placeOf(key);
+    return this.#reads.of(fingerprint) + this.#writes.of(fingerprint) >= HOT_FROM.value;
   }
 
   /** Tells the inspector as well, which otherwise only hears of requests that have a coordinator. */
@@ -240,21 +252,14 @@ export class Router {
   }
 
   /** Counts the request among those for its key, and times it for admission. */
-  #counted<T>(kind: 'read' | 'write', key: Key, reply: (result: T) => void): (result: T) => void {
-    const { admission, ring } = this.#parts;
-    return admission.timed(kind, this.#crowds.joined(ring.placeOf(key).fingerprint, reply));
-  }
-
-  #countedInBatch<T>(
+  #counted<T>(
     kind: 'read' | 'write',
     key: Key,
     reply: (result: T) => void,
+    crowds = kind === 'read' ? this.#reads : this.#writes,
   ): (result: T) => void {
-    return this.#counted(
-      kind,
-      key,
-      this.#batched.joined(this.#parts.ring.placeOf(key).fingerprint, reply),
-    );
+    const { admission, ring } = this.#parts;
+    return admission.timed(kind, crowds.joined(ring.placeOf(key).fingerprint, reply));
   }
 
   /** How a get that names no mode shows concurrent writes of `key`. */
@@ -328,9 +333,10 @@ export class Router {
 
   /** A put that depends on the present value reads it first. */
   #beginLoaded(put: ResolvedPut, reply: HearPut): void {
-    const { nursery } = this.#parts;
+    const { nursery, ring } = this.#parts;
     if (mayShare(put) && this.#isHot(put.key)) {
-      return this.#batches.put(put, this.#countedInBatch('write', put.key, reply));
+      const hear = this.#batched.joined(ring.placeOf(put.key).fingerprint, reply);
+      return this.#batches.put(put, this.#counted('write', put.key, hear));
     }
     if (!this.#looksFirst(put)) return this.#coordinate(put, EMPTY_RECORD, reply);
     this.#getAlone(lookOf(put), lookDeadlineOf(put), (answer) => {
@@ -446,21 +452,27 @@ export class Router {
   }
 
   get(get: GetCommand, deadline: Deadline, reply: HearGet): void {
-    const overload = this.overload(get.key);
+    const overload = this.#refusal();
     if (overload !== undefined) return this.#refuse('get', get.key, overload, reply);
     const isBatched = get.scope !== 'all' && this.#isHot(get.key);
-    if (isBatched) this.#batches.get(get, deadline, this.#countedInBatch('read', get.key, reply));
+    if (isBatched) this.#batches.get(get, deadline, this.#counted('read', get.key, reply));
     else this.#read(get, deadline, reply);
   }
 
   #getAlone(get: GetCommand, deadline: Deadline, reply: HearGet): void {
     const overload = this.overload(get.key);
     if (overload !== undefined) return this.#refuse('get', get.key, overload, reply);
-    this.#read(get, deadline, reply);
+    this.#read(get, deadline, reply, undefined, this.#writes);
   }
 
   /** Starts the coordinator of one get, or of a read for `members`, which are counted already. */
-  #read(get: GetCommand, deadline: Deadline, reply: HearGet, members?: Members): void {
+  #read(
+    get: GetCommand,
+    deadline: Deadline,
+    reply: HearGet,
+    members?: Members,
+    crowds?: Crowds,
+  ): void {
     const { clock, config, ring, ports, sites } = this.#parts;
     const { partition } = ring.placeOf(get.key);
     const owners = ring.ownersIn(partition);
@@ -503,7 +515,7 @@ export class Router {
       members,
       stages: get.round || get.isPartial ? OPERATION_READ_STAGES : undefined,
       inputOf,
-      hear: members === undefined ? this.#counted('read', get.key, hear) : hear,
+      hear: members === undefined ? this.#counted('read', get.key, hear, crowds) : hear,
       outcome: 'refused',
     });
   }

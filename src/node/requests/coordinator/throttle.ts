@@ -46,7 +46,7 @@ export class Throttle {
   #lookedMs = 0;
   /** When a look was last late. */
   #lateAtMs = Number.NEGATIVE_INFINITY;
-  /** When a request was last one too many for its key. */
+  /** When a write was last one too many for its key. */
   #crowdedAtMs = Number.NEGATIVE_INFINITY;
   readonly #pace = new Pace();
 
@@ -77,7 +77,7 @@ export class Throttle {
 
   /**
    * The answer to a request that is one too many, at this node or for its key, for which `alike`
-   * wait already: a single hot key would fill all the room of a node that is late. The `batched`
+   * writes wait already: a hot key would fill all the room of a node that is late. The `batched`
    * among them are cheap, so they only must leave half of the room to other keys. This request may
    * exceed the room by `headroom`.
    */
@@ -105,6 +105,13 @@ export class Throttle {
     if (waiting >= this.#peak) this.#peak = waiting + 1;
     if (!this.#isLooking) this.#wake();
     return waiting >= this.#room + headroom;
+  }
+
+  /** Whether the `reads` of one key fill their half of the room. That counts as demand for all of it. */
+  isFullOfReads(reads: number): boolean {
+    if (2 * reads < this.#room) return false;
+    this.#peak = Math.max(this.#peak, this.#room);
+    return true;
   }
 
   #wake(): void {

@@ -1,6 +1,7 @@
 /**
  * Holds the requests of this node's clients while the throttle is full, so that a short burst waits
- * and is not refused (RULES A27). Connections take turns, each in its order of arrival.
+ * and is not refused (RULES A27). Connections take turns, each in its order of arrival. A read also
+ * waits while its key's reads take half of the throttle, and other connections then pass it.
  */
 import type { Caller, Deadline } from '../../../core/base/deadline.ts';
 import { knob } from '../../../core/base/knobs.ts';
@@ -24,7 +25,7 @@ type Dependencies = {
   readonly clock: Clock;
   readonly stages: Stages;
   readonly turns: Turns;
-  readonly router: Pick<Router, 'isFull'>;
+  readonly router: Pick<Router, 'isFull' | 'room' | 'blockingReads'>;
   readonly nursery: Pick<Nursery, 'refused'>;
 };
 
@@ -39,6 +40,8 @@ type Waiter = {
   readonly resume: Handle;
   readonly bytes: number;
   readonly untilMs: number;
+  /** Whether it joined a short queue while the node was shedding load. */
+  readonly isExempt: boolean;
   before: Waiter | undefined;
   after: Waiter | undefined;
 };
@@ -47,6 +50,8 @@ type Waiter = {
 type Queue = {
   readonly waiters: Line<Waiter>;
   bytes: number;
+  /** So many waiters have left in its current turn. */
+  served: number;
   before: Queue | undefined;
   after: Queue | undefined;
 };
@@ -58,10 +63,19 @@ const ENTRY_BYTES = 2048;
 /** Our client asks a second node after a quarter of its timeout, so it must be answered before. */
 const WAIT_SHARE = 1 / 8;
 const WAIT_MS_MAX = knob('line.waitMs', 500, [15, 60]);
+/** So many requests are exempt from shedding. A connection may have as many as it leaves free. */
+const EXEMPT_MAX = knob('line.exemptMax', 16, [0, 2]);
 /** So often all waiters are checked for their time and their client. */
 const CHECK_MS = 10;
 
 const FULL = failed('OVERLOADED', 'too many requests wait at this node', { retryAfterMs: 100 });
+
+/** `sameKey` tells a client that it need not slow down its requests for other keys. */
+const tooManyReads = (sameKey: number): FailedReply =>
+  failed('OVERLOADED', `${sameKey} reads of this key wait at this node`, {
+    ...FULL.details,
+    sameKey,
+  });
 
 const isThrottled = (request: HandledRequest): request is Throttled =>
   request.type === 'get' || request.type === 'put' || request.type === 'operate';
@@ -70,6 +84,11 @@ const headroomOf = (request: Throttled, deadline: Deadline): number =>
   request.type === 'operate' && !isReadOnly(request)
     ? urgentHeadroom(deadline, request.timeoutMs)
     : 0;
+
+const waitMsOf = ({ isRedis }: Caller, deadline: Deadline): number =>
+  isRedis
+    ? deadline.beginWithinMs
+    : Math.min(WAIT_SHARE * deadline.leftMs, WAIT_MS_MAX.value) - CHECK_MS;
 
 export class WaitingLine {
   size = 0;
@@ -80,6 +99,7 @@ export class WaitingLine {
   readonly #shedding = new Shedding();
   readonly #meter: (steps: number) => boolean;
   #bytes = 0;
+  #exempt = 0;
   #resumed: HandledRequest | undefined;
   #timer: Timer | undefined;
   #isDue = false;
@@ -97,17 +117,24 @@ export class WaitingLine {
     const { clock, router } = this.#dependencies;
     const { caller } = deadline;
     if (caller === undefined || request === this.#resumed || !isThrottled(request)) return false;
-    if (this.size === 0 && !router.isFull()) return false;
+    const reads = this.#readsBlocking(request);
+    const isBlocked = router.isFull() || reads > 0;
+    if (this.size === 0 && !isBlocked) return false;
     const queue = this.#queues.get(caller.connection);
     if (queue === undefined && this.#hasHeadroom(request, deadline)) return false;
     const nowMs = clock.monotonicMs();
-    const waitMs = this.#waitMsOf(caller, deadline, nowMs);
+    const isShedding = !caller.isRedis && this.#shedding.refuses(nowMs);
+    const isExempt = isShedding && reads === 0 && this.#isShort(queue);
+    const waitMs = isShedding && !isExempt ? 0 : waitMsOf(caller, deadline);
     const bytes = waitMs > 0 ? ENTRY_BYTES + payloadBytesOf(request) : Infinity;
     if ((queue?.bytes ?? 0) + this.#bytes + bytes > BYTES_MAX.value) {
-      if (queue !== undefined) this.#refuse(request, answer, FULL);
-      return queue !== undefined;
+      // It must neither overtake its own connection, nor take the place of an exempt request.
+      if (reads > 0) this.#refuse(request, answer, tooManyReads(reads));
+      else if (queue === undefined && (isBlocked || !router.isFull(-this.#exempt))) return false;
+      else this.#refuse(request, answer, FULL);
+      return true;
     }
-    if (this.size === 0) this.#shedding.queueFormed(nowMs);
+    if (this.size === this.#exempt) this.#shedding.queueFormed(nowMs);
     this.#add(queue ?? this.#newQueue(caller), {
       request,
       answer,
@@ -116,9 +143,11 @@ export class WaitingLine {
       resume,
       bytes,
       untilMs: nowMs + waitMs,
+      isExempt,
       before: undefined,
       after: undefined,
     });
+    if (!isBlocked) this.advanceSoon();
     return true;
   }
 
@@ -135,10 +164,14 @@ export class WaitingLine {
       this.#release(queue, queue.waiters.first!);
   }
 
-  #waitMsOf({ isRedis }: Caller, deadline: Deadline, nowMs: number): number {
-    if (isRedis) return deadline.beginWithinMs;
-    if (this.#shedding.refuses(nowMs)) return 0;
-    return Math.min(WAIT_SHARE * deadline.leftMs, WAIT_MS_MAX.value) - CHECK_MS;
+  #readsBlocking(request: Throttled): number {
+    const isRead = request.type === 'get' || (request.type === 'operate' && isReadOnly(request));
+    return isRead ? this.#dependencies.router.blockingReads(request.key) : 0;
+  }
+
+  #isShort(queue: Queue | undefined): boolean {
+    const most = Math.min(EXEMPT_MAX.value, this.#dependencies.router.room / 2);
+    return (queue?.waiters.size ?? 0) + this.#exempt < most;
   }
 
   #hasHeadroom(request: Throttled, deadline: Deadline): boolean {
@@ -147,7 +180,13 @@ export class WaitingLine {
   }
 
   #newQueue({ connection }: Caller): Queue {
-    const queue = { waiters: new Line<Waiter>(), bytes: 0, before: undefined, after: undefined };
+    const queue = {
+      waiters: new Line<Waiter>(),
+      bytes: 0,
+      served: 0,
+      before: undefined,
+      after: undefined,
+    };
     this.#queues.set(connection, queue);
     this.#rotation.add(queue);
     return queue;
@@ -158,6 +197,7 @@ export class WaitingLine {
     queue.bytes += waiter.bytes;
     this.#bytes += waiter.bytes;
     this.size += 1;
+    if (waiter.isExempt) this.#exempt += 1;
     this.#timer ??= this.#dependencies.clock.setTimeout(this.#check, CHECK_MS);
   }
 
@@ -166,6 +206,7 @@ export class WaitingLine {
     queue.bytes -= waiter.bytes;
     this.#bytes -= waiter.bytes;
     this.size -= 1;
+    if (waiter.isExempt) this.#exempt -= 1;
     if (queue.waiters.size > 0) return;
     this.#queues.delete(waiter.caller.connection);
     this.#rotation.delete(queue);
@@ -178,11 +219,21 @@ export class WaitingLine {
     const { router, turns } = this.#dependencies;
     const rotation = this.#rotation;
     this.#isDue = false;
-    for (let queue = rotation.first; queue !== undefined; queue = rotation.first) {
+    // A queue that waits for a hot key is passed, and keeps its place at the front.
+    let passed: Queue | undefined;
+    for (let queue = rotation.first; queue; queue = passed ? passed.after : rotation.first) {
       const waiter = queue.waiters.first!;
       if (router.isFull() && !this.#hasHeadroom(waiter.request, waiter.deadline)) return;
-      rotation.delete(queue);
-      rotation.add(queue);
+      if (this.#readsBlocking(waiter.request) > 0) {
+        passed = queue;
+        continue;
+      }
+      // A Redis turn is as long as all exempt ones together, so that small clients cannot starve it.
+      if (!waiter.caller.isRedis || ++queue.served >= this.#exempt) {
+        queue.served = 0;
+        rotation.delete(queue);
+        rotation.add(queue);
+      }
       this.#release(queue, waiter);
       if (!this.#meter(waiter.bytes - ENTRY_BYTES)) return turns.later(this.advanceSoon);
     }

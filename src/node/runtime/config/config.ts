@@ -138,7 +138,7 @@ export const LIMITS = {
     oneKeyMax: live.count(
       8,
       [1, 1_000_000],
-      'Most requests for one key that may wait at an overloaded node; further ones fail with `OVERLOADED`. Batched gets and puts may instead make up half of all waiting requests. After the overload, the limit doubles each second.',
+      'Most puts of one key that may wait at an overloaded node; further ones fail with `OVERLOADED`. Batched puts may instead make up half of all waiting requests. After the overload, the limit doubles each second. Reads queue instead.',
     ),
     lateMs: live.ms(
       25,
