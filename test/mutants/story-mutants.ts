@@ -666,6 +666,24 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/requests/coordinator/large-deletes', 'failure = OVERTAKEN;', ';']],
     story: ['test/sim/age-stories', 'if it looks late'],
   },
+  // Seeds send sets without the real client.
+  {
+    name: 'a set that takes every RETRY_TOO_OLD as unwritten (T7)',
+    changes: [
+      [
+        'src/client/transport/operation',
+        "error?.details['unwritten'] === true",
+        "error?.code === 'RETRY_TOO_OLD'",
+      ],
+    ],
+    story: ['test/sim/set-stories', 'it stays unknown if a copy may have written'],
+  },
+  // Seeds allow any request to be refused.
+  {
+    name: 'shedding that rejects a light client (A27)',
+    changes: [['src/node/requests/coordinator/waiting-line', 'this.#isShort(queue)', 'false']],
+    story: ['test/sim/line-stories', 'a light client is served'],
+  },
   // A cancelled write has an unknown outcome, so seeds allow it to happen.
   {
     name: 'a waiting write that runs after its client has gone (A27)',
