@@ -20,6 +20,8 @@ checkers('pub/sub is promised over a link only once it leads to the running star
   const { world } = typed();
   const [peer, host] = world.hosts;
   const links = new SoundLinks(world);
+  // A paused peer sends nothing on the dead link, so no lost frame reveals it to the checker.
+  world.network.troubled = () => undefined;
   const isSound = () => links.isSound(host, peer, world.clock.nowMs);
   world.crash(host);
   world.start(host);
