@@ -1,6 +1,7 @@
 /** `coterie`: a node inside any Node.js program. The steps of its start are in `src/server`. */
 import { once } from './adapters/once.ts';
 import type { Client } from './client/api/client.ts';
+import type { LocalClientOptions } from './client/calls/options.ts';
 import type { NodeId } from './core/base/ids.ts';
 import type { KnownSites } from './inspector/faults.ts';
 import { Node } from './node/node.ts';
@@ -9,6 +10,7 @@ import { openAdmin } from './server/admin.ts';
 import { claimDataDirectory } from './server/data-directory.ts';
 import { storageOfNode, unlockAfterWriting } from './server/ending.ts';
 import { localClientsOf } from './server/local-client.ts';
+import { LocalStop } from './server/local-stop.ts';
 import type { NodeOptions } from './server/node-options.ts';
 import { openRedis } from './server/redis.ts';
 import { openLinks } from './server/start-links.ts';
@@ -26,6 +28,7 @@ import type { TemporaryNodeOptions } from './server/temporary-node.ts';
 
 export { CoterieError } from './core/base/errors.ts';
 export { DataDirectoryError } from './adapters/data-lock.ts';
+export type { LocalClientOptions } from './client/calls/options.ts';
 export type { NodeOptions } from './server/node-options.ts';
 export type { TemporaryNodeOptions } from './server/temporary-node.ts';
 export type { NodeStatus, Status } from './node/runtime/telemetry/status.ts';
@@ -41,11 +44,13 @@ export type RunningNode = {
   readonly redisUrl: string | undefined;
   /** What the node knows of the cluster and itself. */
   status(): Status;
-  /** The client API on this node, without a socket. */
+  /** The client API on this node, without a socket. Throws CoterieError for an invalid option. */
+  client(options?: LocalClientOptions): Client;
+  /** As a callback, it ignores arguments that are not options. */
   client(): Client;
   /** Reads the files of `security` again. Throws RangeError, and changes nothing, if one is invalid. */
   reload(): void;
-  /** Finishes requests in flight, commits buffered writes, and closes. */
+  /** Finishes the calls that have begun and rejects later ones, commits buffered writes, and closes. */
   stop(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 };
@@ -99,10 +104,12 @@ export const startNode = async (
     closers.unshift(() => void redis?.close());
     // The last step that may throw here: a node already started would go on without its caller.
     const admin = await openAdmin(options, node, storage, inspector, credentials, trace, incidents);
+    const localStop = new LocalStop(node, plan.config);
+    const client = localClientsOf(node, localStop);
     node.start();
 
     const stop = once(async () => {
-      await new Promise<void>((resolve) => node.stop(resolve));
+      await new Promise<void>((resolve) => localStop.stop(resolve));
       admin?.close();
       unlockAfterWriting(storage, unlock);
       await redis?.close();
@@ -113,7 +120,7 @@ export const startNode = async (
       inspectorUrl: admin?.inspectorUrl,
       redisUrl: redis?.url,
       status: () => node.status(),
-      client: localClientsOf(node),
+      client,
       reload: () => security.reload(node, redis),
       stop,
       [Symbol.asyncDispose]: stop,

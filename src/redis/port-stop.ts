@@ -19,6 +19,9 @@ const PAUSE_WAIT_MS = knob('redis.pauseWaitMs', 500, [0, 100]);
 /** The node serves for this share of `drainTimeoutMs` at most. It needs the rest to hand its keys over. */
 const SERVING_SHARE = knob('redis.servingShare', 0.75, [0, 0.02]);
 
+export const servingMsOf = ({ drainTimeoutMs }: Parts['config']): number =>
+  SERVING_SHARE.value * drainTimeoutMs;
+
 export class PortStop implements Capability {
   readonly #parts: Parts;
   readonly #sessions: ReadonlySet<Session>;
@@ -40,7 +43,7 @@ export class PortStop implements Capability {
   readonly beforeDrain = (done: () => void): void => {
     const { clock, config } = this.#parts;
     const fromMs = clock.monotonicMs();
-    const servingMs = SERVING_SHARE.value * config.drainTimeoutMs;
+    const servingMs = servingMsOf(config);
     const look = (): void => {
       const ms = clock.monotonicMs() - fromMs;
       if (ms >= servingMs || this.#sessions.size === 0) return this.#takeWaiter()?.();

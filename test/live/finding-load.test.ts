@@ -89,9 +89,8 @@ test('admins see the connections of both ports, the busiest first, until they cl
   redis.close();
   await db.close();
   const local = node.client();
-  await eventually(
-    'connections are listed',
-    async () => (await local.admin('clients.show')).total === 0,
+  await eventually('connections are listed', async () =>
+    (await local.admin('clients.show')).clients.every(({ port }) => port === 'local'),
   );
 });
 

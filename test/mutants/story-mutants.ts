@@ -708,6 +708,16 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     story: ['test/live/deploy', 'crosses the stop'],
   },
   {
+    name: 'a stop that does not wait for in-process calls (D6)',
+    changes: [['src/client/api/call-gate', 'if (this.#calls === 0)', '']],
+    story: ['test/live/local-client', 'rejects later ones'],
+  },
+  {
+    name: 'in-process calls that are not charged to the turn (A19)',
+    changes: [['src/server/local-client', 'pacer.exhaust();', ';']],
+    story: ['test/live/local-client', 'time stands still'],
+  },
+  {
     name: 'DRAINED with a request in flight (D6)',
     changes: [['src/node/clients/client-api/client-session', 'if (!this.isIdle)', 'if (false)']],
     story: ['test/node/clients/client-api/client-port', 'says DRAINED only'],

@@ -13,7 +13,7 @@ type Flags = OperatorFlags & { readonly many: number };
 
 export const addActivityCommands = (program: Command): void => {
   shows(program.command('clients'), 'clients --every-node')
-    .description('show the connections of both ports, the busiest first')
+    .description('show the connections of both ports and in-process clients, the busiest first')
     .option('--many <count>', 'connections to show of each node, up to 1000', countUpTo(1000), 20)
     .option('--every-node', 'ask all nodes, not only the node at --url')
     .action((flags: Flags) =>

@@ -55,6 +55,7 @@ import type { ListOptions } from '../handles/ordered-handles.ts';
 import type { ClientEvent } from '../transport/events.ts';
 import type { Traced } from '../transport/tracing.ts';
 import type { Transport } from '../transport/transport.ts';
+import { markedAs } from './call-gate.ts';
 import { Executor } from './executor.ts';
 import type { BuildRequest, ClientParts } from './executor.ts';
 import { expire } from './expiry.ts';
@@ -512,7 +513,7 @@ export class Client {
   /** The cluster as the connected node sees it. A node of an older release may lack some fields. */
   async status(options: OperationOptions = {}): Promise<Status> {
     const reply = await this.#traced('status', undefined, () =>
-      this.#executor.one(() => ({ type: 'status' }), options),
+      this.#executor.one(() => ({ type: 'status' }), markedAs('admitted', options)),
     );
     return expected(reply, 'status-is').status as Status;
   }
@@ -539,7 +540,9 @@ export class Client {
     options: OperationOptions = {},
   ): Promise<Readonly<Record<string, unknown>>> {
     const build: BuildRequest = (timeoutMs) => ({ type: 'admin', command, args, timeoutMs });
-    const reply = await this.#traced('admin', undefined, () => this.#executor.one(build, options));
+    const reply = await this.#traced('admin', undefined, () =>
+      this.#executor.one(build, markedAs('admitted', options)),
+    );
     return expected(reply, 'admin-is').result;
   }
 

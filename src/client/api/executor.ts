@@ -21,6 +21,9 @@ import type { Tokens } from '../transport/tokens.ts';
 import { NO_TRACING } from '../transport/tracing.ts';
 import type { Traced, Tracing } from '../transport/tracing.ts';
 import type { Transport } from '../transport/transport.ts';
+import { markedAs } from './call-gate.ts';
+import type { CallGate } from './call-gate.ts';
+import type { LoopPacer } from './loop-pacer.ts';
 import { OpenRequests } from './open-requests.ts';
 import { Stamps } from './stamps.ts';
 
@@ -36,6 +39,9 @@ export type ClientParts = {
   /** Tells the programmer of a mistake that no result can show. */
   readonly warn?: ((text: string) => void) | undefined;
   readonly tracing?: Tracing | undefined;
+  /** The clients in the process of a node share these two. */
+  readonly pacer?: LoopPacer;
+  readonly gate?: CallGate;
 };
 
 /** Makes the request of one try: `timeoutMs` is the time the node may take. */
@@ -86,6 +92,8 @@ export class Executor {
   readonly #scope: ClientOptions['scope'];
   readonly #budget: RetryBudget;
   readonly #heed: ClientParts['heed'];
+  readonly #pacer: ClientParts['pacer'];
+  readonly #gate: ClientParts['gate'];
   readonly #closers = new Set<() => void>();
   #state: 'open' | 'closing' | 'closed' = 'open';
   #underWay = 0;
@@ -114,6 +122,8 @@ export class Executor {
     this.#scope = options.scope;
     this.#budget = new RetryBudget(parts.clock.monotonicMs());
     this.#heed = parts.heed;
+    this.#pacer = parts.pacer;
+    this.#gate = parts.gate;
   }
 
   get mayRetry(): boolean {
@@ -145,20 +155,36 @@ export class Executor {
     options: Options,
     task: (timed: Timed<Options>) => Promise<T>,
   ): Promise<T> {
-    return this.counted(() => task(this.timed(options)));
+    return this.counted(options, () => task(this.timed(options)));
   }
 
-  /** Runs `task`, for all of which a drained close waits. */
-  async counted<T>(task: () => Promise<T>): Promise<T> {
+  /** Runs a call of several operations. A stopping node admits those with the options of `task`. */
+  async compound<Options extends object, T>(
+    options: Options,
+    task: (options: Options) => Promise<T>,
+  ): Promise<T> {
+    const leave = this.#gate?.enter(options);
+    try {
+      return await task(leave ? markedAs('admitted', options) : options);
+    } finally {
+      leave?.();
+    }
+  }
+
+  /** Runs `task`, for all of which a drained close waits, and so does a node in this process. */
+  async counted<T>(options: OperationOptions, task: () => Promise<T>): Promise<T> {
     if (this.#state !== 'open') {
       throw new CoterieError('CANCELLED', 'the client was closed', { outcome: 'refused' });
     }
+    const refusal = this.#gate?.refusalOf(options);
+    const leave = this.#gate?.enter(options);
     this.#underWay += 1;
     try {
-      return await task();
+      return await (refusal ? this.#paced(Promise.reject(refusal)) : task());
     } catch (error) {
       throw withCallerStack(error);
     } finally {
+      leave?.();
       this.#underWay -= 1;
       if (this.#underWay === 0) this.#drained();
     }
@@ -190,7 +216,11 @@ export class Executor {
     if (more.earlier === undefined) budget.earn();
     const answer = runOperation({ transport, clock, random, budget, events }, plan);
     if (more.key ?? more.part) this.keyRequests.add(answer);
-    return answer;
+    return this.#paced(answer);
+  }
+
+  #paced<T>(result: Promise<T>): Promise<T> {
+    return this.#pacer?.paced(result) ?? result;
   }
 
   /** Calls `end` when the client closes, unless the returned function was called before. */

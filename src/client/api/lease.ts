@@ -17,6 +17,7 @@ import { SIGNED_TIMEOUT_MS_MAX } from '../../wire/client-messages.ts';
 import { checkLeaseOptions } from '../calls/option-checks.ts';
 import type { LeaseOptions, OperationOptions } from '../calls/options.ts';
 import { jitteredMs } from '../transport/operation.ts';
+import { markedAs } from './call-gate.ts';
 import type { Internals } from './internals.ts';
 import { LeaseQueue, WAIT_BACKOFF } from './lease-queue.ts';
 import { pause } from './pause.ts';
@@ -82,7 +83,7 @@ export const acquireLease = async (
     if (queue.size > 1 && timeoutMs > 0) await queue.untilTurn(waiter);
     for (let attempt = 1; ; attempt++) {
       try {
-        const written = await write('acquire', { signal, traceparent });
+        const written = await write('acquire', markedAs('background', { signal, traceparent }));
         const nowMs = clock.monotonicMs();
         if (written !== undefined) {
           if (written.ageMs() < ttlMs * TRUSTED_FOR) return hold(internals, write, written, ttlMs);
@@ -197,7 +198,7 @@ const hold = ({ executor }: Internals, write: Write, first: Written, ttlMs: numb
         continue;
       }
       try {
-        const written = await write('renew', { timeoutMs, signal });
+        const written = await write('renew', markedAs('background', { timeoutMs, signal }));
         if (written === undefined) end('CONDITION_NOT_MET', 'the lease was lost');
         else last = written;
       } catch {

@@ -123,7 +123,7 @@ export const runMany = <One extends GotOne | PutOne>(
   };
   const runAll = async (): Promise<void> => {
     await executor
-      .counted(() => Promise.all(LANES.map(lane)))
+      .counted(options, () => Promise.all(LANES.map(lane)))
       .catch((error: unknown) => sizes.forEach((_, index) => say({ index, error })));
     const count = isRead ? 0 : ready.filter((one) => one?.error).length;
     if (count > 0) failedUnread?.(count);

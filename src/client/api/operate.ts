@@ -32,7 +32,8 @@ export const sendCommands = async (
   kind: 'read' | 'write' | 'stamped' | 'renewal',
 ): Promise<Operated> => {
   const { key } = operation;
-  const { r, w, dw, scope, traceparent } = timed;
+  const { r, w, dw, scope } = timed;
+  const traceparent = timed.traceparent ?? undefined;
   const request = { type: 'operate', ...operation, r, w, dw, scope, traceparent } as const;
   const stamped = kind === 'stamped';
   let id: Pick<OperateRequest, 'putId' | 'writtenAt' | 'stamped'> | undefined;

@@ -96,7 +96,9 @@ export class Ranges {
 
   async delete(name: KeyPart, options: DeleteRangeOptions): Promise<{ readonly deleted: number }> {
     const asked = groupRangeOf(name, options);
-    return this.#executor.traced('deleteRange', asked.group, () => this.#delete(asked, options));
+    return this.#executor.traced('deleteRange', asked.group, () =>
+      this.#executor.compound(options, (each) => this.#delete(asked, each)),
+    );
   }
 
   async #delete(asked: GroupRange, options: DeleteRangeOptions): Promise<{ deleted: number }> {

@@ -25,7 +25,7 @@ export const newGet = (
   scope,
   mode: modeOf(lastWriteWins),
   typed,
-  traceparent,
+  traceparent: traceparent ?? undefined,
 });
 
 /** A get, without what differs from try to try. */

@@ -34,6 +34,14 @@ const keyedOf = <T>(entry: Entry<T>): Keyed<T> =>
     : { ...(entry as Keyed<T>) };
 
 export const setMany = async <T>(
+  internals: Internals,
+  entries: Entries<T>,
+  encode: (value: T) => ValueInput,
+  options: SetOptions,
+): Promise<void> =>
+  internals.executor.compound(options, (each) => setEach(internals, entries, encode, each));
+
+const setEach = async <T>(
   { executor, setter }: Internals,
   entries: Entries<T>,
   encode: (value: T) => ValueInput,

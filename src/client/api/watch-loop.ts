@@ -10,6 +10,7 @@ import type { FailedReply } from '../../wire/peer-messages.ts';
 import type { OperationOptions } from '../calls/options.ts';
 import { endedBy } from '../transport/events.ts';
 import { jitteredMs } from '../transport/operation.ts';
+import { markedAs } from './call-gate.ts';
 import type { BuildRequest, Executor } from './executor.ts';
 import { pause } from './pause.ts';
 import { expected } from './requests.ts';
@@ -77,7 +78,7 @@ export const keepWatching = <Item>(
         let openedAtMs = Infinity;
         try {
           const first = await executor.traced(method, key, () =>
-            executor.one(build, { ...options, signal: over.signal }),
+            executor.one(build, markedAs('background', { ...options, signal: over.signal })),
           );
           let changes: ChangesReply | undefined = expected(first, 'changes');
           watch = changes.watch;

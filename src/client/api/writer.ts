@@ -67,7 +67,7 @@ export class Writer {
       w,
       dw,
       scope,
-      traceparent,
+      traceparent: traceparent ?? undefined,
       ...timesOf(options, 0),
     };
     this.#stamps.defer(put, ({ atMs, rank }) => {

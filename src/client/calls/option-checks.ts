@@ -8,8 +8,10 @@ import { badArgument } from '../../wire/fields.ts';
 import type { Codec } from '../datatypes/codecs.ts';
 import { SORT_KEY } from './inputs.ts';
 import type {
+  ClientOptions,
   ConnectOptions,
   GetOptions,
+  LocalClientOptions,
   PutOptions,
   RangeOptions,
   ScanOptions,
@@ -24,6 +26,8 @@ const DELAY_MS_MAX = 2 ** 31 - 1;
 const CHECKED_WHERE_USED: Expected = ['a value or undefined', (value) => value !== null];
 const FLAG: Expected = ['true or false', (value) => typeof value === 'boolean'];
 const TEXT: Expected = ['text', (value) => typeof value === 'string'];
+/** `headers.get()` returns null for a missing header. */
+const HEADER: Expected = ['text', (value) => value === null || typeof value === 'string'];
 const TEXT_OR_BYTES: Expected = [
   'text or bytes',
   (value) => typeof value === 'string' || isBytes(value),
@@ -47,6 +51,15 @@ const oneOf = (...words: readonly string[]): Expected => [
 
 const SCOPE = oneOf('site', 'all');
 
+const OF_CLIENTS: Readonly<Record<keyof ClientOptions, Expected>> = {
+  timeoutMs: CHECKED_WHERE_USED,
+  retriesMax: number(0),
+  quorumRetriesMax: number(0),
+  session: FLAG,
+  scope: SCOPE,
+  drainMs: number(0, DELAY_MS_MAX),
+};
+
 const OF_CONNECT: Readonly<Record<keyof ConnectOptions, Expected>> = {
   name: TEXT,
   token: [
@@ -58,12 +71,7 @@ const OF_CONNECT: Readonly<Record<keyof ConnectOptions, Expected>> = {
   addresses: oneOf('learnt', 'given'),
   cluster: TEXT,
   node: TEXT,
-  timeoutMs: CHECKED_WHERE_USED,
-  retriesMax: number(0),
-  quorumRetriesMax: number(0),
-  session: FLAG,
-  scope: SCOPE,
-  drainMs: number(0, DELAY_MS_MAX),
+  ...OF_CLIENTS,
 };
 
 /** Of all operations: one that an operation does not use does no harm. */
@@ -80,7 +88,7 @@ const OF_OPERATIONS: Readonly<
   strict: FLAG,
   scope: SCOPE,
   signal: SIGNAL,
-  traceparent: TEXT,
+  traceparent: HEADER,
   lastWriteWins: FLAG,
   r: CHECKED_WHERE_USED,
   degraded: FLAG,
@@ -111,7 +119,7 @@ const OF_OPERATIONS: Readonly<
 const OF_TYPED_KEYS = {
   timeoutMs: CHECKED_WHERE_USED,
   signal: SIGNAL,
-  traceparent: TEXT,
+  traceparent: HEADER,
   scope: SCOPE,
   r: CHECKED_WHERE_USED,
   w: CHECKED_WHERE_USED,
@@ -167,7 +175,7 @@ export const checkLeaseOptions = checkBy({
   ttlMs: number(100, 86_400_000),
   timeoutMs: number(0),
   signal: SIGNAL,
-  traceparent: TEXT,
+  traceparent: HEADER,
 });
 export const checkSignOptions = checkBy({
   privateKey: TEXT_OR_BYTES,
@@ -187,6 +195,20 @@ export const checkHandleOptions = checkBy({
     (value) => typeof (value as Codec<never>)?.encode === 'function',
   ],
 });
+
+/**
+ * Picks and checks the options of `node.client()`. That function may be a callback, so it reads only
+ * plain objects, of any realm: the `session` of an HTTP request is not an option.
+ */
+export const localOptionsOf = (given: unknown): LocalClientOptions => {
+  if (typeof given !== 'object' || given === null) return {};
+  if (Object.getPrototypeOf(Object.getPrototypeOf(given) ?? given) !== null) return {};
+  const options = Object.fromEntries(
+    Object.entries(given).filter(([name]) => name === 'name' || Object.hasOwn(OF_CLIENTS, name)),
+  );
+  checkConnectOptions(options);
+  return options;
+};
 
 /** Throws CoterieError BAD_ARGUMENT: who asks for all sites must not get the answer of one. */
 export const checkOneSite = (options: object): void => {

@@ -9,7 +9,7 @@ export type OperationOptions = {
   readonly strict?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
   /** W3C Trace Context of the parent span; the inspector's spans become part of its trace. */
-  readonly traceparent?: string | undefined;
+  readonly traceparent?: string | null | undefined;
 };
 export type PublishOptions = Pick<OperationOptions, 'timeoutMs' | 'signal' | 'traceparent'>;
 export type SubscribeOptions = PublishOptions & {
@@ -183,6 +183,9 @@ export type ClientOptions = {
   /** How long `close` waits for operations under way, ms. */
   readonly drainMs?: number | undefined;
 };
+
+/** The options of `connect` that apply to `node.client()`. */
+export type LocalClientOptions = ClientOptions & Pick<ConnectOptions, 'name'>;
 
 export type ConnectOptions = ClientOptions & {
   /** This program's name in the nodes' logs. */

@@ -28,7 +28,7 @@ export const clientActivity = (
 
 export type ClientsShown = {
   readonly node: NodeId;
-  /** All open connections, listed or not. */
+  /** All open connections and rows of in-process clients, listed or not. */
   readonly total: number;
   readonly clients: readonly (ClientIdentity & Pick<Traffic, keyof Traffic>)[];
 };

@@ -4,7 +4,8 @@ import { knob } from '../../../core/base/knobs.ts';
 import type { Clock } from '../../../ports/clock.ts';
 
 export type ClientIdentity = {
-  readonly port: 'client' | 'redis';
+  /** `local` stands for `node.client()`, which has no connection. */
+  readonly port: 'client' | 'redis' | 'local';
   readonly address: string;
   /** What the client calls itself. */
   readonly name: string;
