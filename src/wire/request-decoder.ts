@@ -408,7 +408,7 @@ const valueAt = (fields: Fields, index: number, bytesMax: number): Uint8Array | 
   if (fields[index] === null) return 'tombstone';
   const value = bytesAt(fields, index, 'the value');
   if (value.length <= bytesMax) return value;
-  const message = `a value is at most ${bytesMax} bytes, found ${value.length}`;
+  const message = `a value is at most ${bytesMax} bytes, found ${value.length} (see the setting valueBytesMax)`;
   throw new CoterieError('VALUE_TOO_LARGE', message, { valueBytesMax: bytesMax });
 };
 

@@ -211,7 +211,7 @@ importing('lists what it skips, and keeps what the cluster has under those names
     'skipped "": a key has 1 to 1024 bytes, found 0',
     'skipped "heavy": one of its fields has over 200000 bytes',
     'skipped "log\\n": the type stream is not supported',
-    'skipped "long": it has over 200000 bytes',
+    'skipped "long": it has over 200000 bytes (see the setting valueBytesMax)',
     'skipped "many": it has over 150000 members',
     'skipped "ranks": one of its members has over 65536 bytes',
   ]);

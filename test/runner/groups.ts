@@ -55,6 +55,8 @@ const LONG: readonly string[] = [
   'live/hung-disk',
   'live/inspector',
   'live/keys-and-values',
+  'live/large-values',
+  'live/local-client',
   'live/membership',
   'live/one-link',
   'live/only-copy',

@@ -78,7 +78,7 @@ export class OverwriteWriter {
     const sizes = value.siblings.map(sizeOf);
     if (sizes.length > siblingsMax) return `it has over ${siblingsMax} siblings`;
     if (sizes.some((size) => size > limits.valueBytesMax)) {
-      return `it has over ${limits.valueBytesMax} bytes`;
+      return `it has over ${limits.valueBytesMax} bytes (see the setting valueBytesMax)`;
     }
     const total = sizes.reduce((sum, size) => sum + size, 0);
     return total > recordBytesMax ? `its siblings have over ${recordBytesMax} bytes` : undefined;

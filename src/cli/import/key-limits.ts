@@ -35,7 +35,9 @@ export const excessOf = ({ type, entries }: TypedValue, limits: KeyLimits): stri
     entry.slice(isScored ? 1 : 0).reduce((sum, { length }) => sum + length, 0),
   );
   if (type === 'string' || type === 'counter') {
-    return sizes[0]! > valueBytesMax ? `it has over ${valueBytesMax} bytes` : undefined;
+    return sizes[0]! > valueBytesMax
+      ? `it has over ${valueBytesMax} bytes (see the setting valueBytesMax)`
+      : undefined;
   }
   if (entries.length > membersMax) return `it has over ${membersMax} ${UNITS[type]}`;
   const sizeMax = isScored ? entryBytesMax(valueBytesMax, 'sorted-set') : valueBytesMax;

@@ -85,7 +85,8 @@ export const readKey = async (
   const size = await source.send([measure, key]);
   if (isError(size)) return skippedFor(size, source);
   const sizeMax = type === 'string' ? valueBytesMax : membersMax;
-  if (Number(size) > sizeMax) return skipped(`it has over ${sizeMax} ${unit}`);
+  const hint = type === 'string' ? ' (see the setting valueBytesMax)' : '';
+  if (Number(size) > sizeMax) return skipped(`it has over ${sizeMax} ${unit}${hint}`);
 
   const [command, ...args] = read;
   const scoreBytes = type === 'zset' ? SCORE_BYTES_MAX * Number(size) : 0;

@@ -35,9 +35,11 @@ export const NO_LIMITS: DatatypeLimits = {
 /** It is a part of sort keys, which the directory may hold. */
 const SCORED_MEMBER_BYTES_MAX = 64 * 1024;
 
+const SEE_SETTING = ' (see the setting valueBytesMax)';
+
 export const checkString = ({ valueBytesMax }: DatatypeLimits, bytes: number): void => {
   if (bytes <= valueBytesMax) return;
-  throw new CommandError(`${TOO_LARGE} a string has at most ${valueBytesMax} bytes`);
+  throw new CommandError(`${TOO_LARGE} a string has at most ${valueBytesMax} bytes${SEE_SETTING}`);
 };
 
 export const entryBytesMax = (valueBytesMax: number, type: CollectionType): number =>
@@ -51,7 +53,10 @@ export const checkEntry = (
 ): void => {
   const bytesMax = entryBytesMax(valueBytesMax, type);
   if (large === undefined || bytes <= bytesMax) return;
-  throw new CommandError(`${TOO_LARGE} one ${ENTRY_NOUNS[type]} has at most ${bytesMax} bytes`);
+  const hint = bytesMax === valueBytesMax ? SEE_SETTING : '';
+  throw new CommandError(
+    `${TOO_LARGE} one ${ENTRY_NOUNS[type]} has at most ${bytesMax} bytes${hint}`,
+  );
 };
 
 /** A collection that merges have taken past a limit may still change, but not grow. */

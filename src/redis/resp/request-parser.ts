@@ -253,7 +253,7 @@ export class RequestParser {
     const why =
       this.#largerBytesMax > bytesMax
         ? `this command has at most ${this.#largerBytesMax} bytes, with ${WORD_BYTES} for each word`
-        : `a command has at most ${bytesMax} bytes and ${wordsMax} arguments`;
+        : `a command has at most ${bytesMax} bytes and ${wordsMax} arguments (see the settings valueBytesMax and links.clientFrameBytesMax)`;
     return { type: 'too-large', why };
   }
 

@@ -78,7 +78,8 @@ export const valueRefusal = (put: PutCommand, valueBytesMax: number): FailedRepl
   if (put.value === 'tombstone' || put.value.length <= valueBytesMax) return undefined;
   return failed(
     'VALUE_TOO_LARGE',
-    `a value is at most ${valueBytesMax} bytes, found ${put.value.length}`,
+    `a value is at most ${valueBytesMax} bytes, found ${put.value.length} (see the setting valueBytesMax)`,
+    { valueBytesMax },
   );
 };
 
@@ -96,7 +97,7 @@ export const sizeRefusal = (
     for (const arg of args) bytes += ITEM_BYTES + arg.length;
   }
   if (bytes <= 2 * recordBytesMax) return undefined;
-  const message = `an operation has at most ${2 * recordBytesMax} bytes, found ${bytes}`;
+  const message = `an operation has at most ${2 * recordBytesMax} bytes, found ${bytes} (see the settings valueBytesMax and replica.recordBytesMax)`;
   return failed('VALUE_TOO_LARGE', message);
 };
 

@@ -149,7 +149,7 @@ export const LIMITS = {
   valueBytesMax: live.bytes(
     MiB,
     [1, 16 * MiB],
-    'Largest value. A node that a put is forwarded to applies its own limit too.',
+    'Largest value. Give every node the same limit. At the start it raises `replica.recordBytesMax`, `links.clientFrameBytesMax`, `links.peerFrameBytesMax` and `clientBufferBytesMax` as far as one such value needs, unless you set them. To keep several large siblings, raise `replica.recordBytesMax` too.',
   ),
   collections: {
     membersMax: live.count(

@@ -27,6 +27,9 @@ const SUBJECT_LEVEL = /^logLevel\.(.*)$/;
 const { life: _, ...actors } = nodeMachine.states;
 const SUBJECTS = [...new Set([...EVENT_SUBJECTS, ...Object.keys(actors), 'exchange'])].sort();
 
+const RESTART_FOR_VALUES =
+  ': restart with this valueBytesMax, which raises the dependent limits that are not set';
+
 const AT_FOUNDING = 'is fixed when the cluster is created';
 /** What no restart changes either. */
 export const OF_THE_CLUSTER: Readonly<Record<string, string>> = {
@@ -87,7 +90,8 @@ export class LiveSettings {
       each === name ? after : valueIn(this.#config, each),
     );
     const impossible = impossibleIn(wanted);
-    if (impossible !== undefined) throw new RangeError(impossible);
+    const advice = name === 'valueBytesMax' ? RESTART_FOR_VALUES : '';
+    if (impossible !== undefined) throw new RangeError(impossible + advice);
     const before = valueIn(this.#config, name);
     const { group, last } = placeIn(this.#config, name);
     group[last] = after;

@@ -16,12 +16,12 @@ import {
   parseSize,
 } from '../../../core/input/quantities.ts';
 import { parseBoolean, parseChoice, parseList } from '../../../core/input/words.ts';
-import { impossibleIn } from './config-checks.ts';
+import { impossibleIn, raiseSizeLimits } from './config-checks.ts';
 import { FORMS } from './forms.ts';
 import type { Scheme } from './forms.ts';
 import { LIMITS } from './config.ts';
 import type { Config } from './config.ts';
-import { namedLimits, valuesOf } from './limits.ts';
+import { namedLimits, valueIn, valuesOf } from './limits.ts';
 import type { Limit, LimitKind } from './limits.ts';
 import { MEMORY_BYTES_MIN, shareOf } from './memory.ts';
 import { OPTIONS } from './options.ts';
@@ -30,7 +30,8 @@ import type { Option } from './options.ts';
 export type Setting = (Limit | Option) & { readonly name: string };
 export type SettingValue = number | string | boolean | readonly string[];
 
-export type Origin = 'flag' | 'environment' | 'file' | 'container' | 'memory' | 'default';
+export type Origin =
+  'flag' | 'environment' | 'file' | 'container' | 'memory' | 'derived' | 'default';
 
 /** What a setting is, and who said so. */
 export type Effective = {
@@ -99,7 +100,22 @@ export const effectiveSettings = (sources: Sources): readonly Effective[] => {
     }
     return { setting, value: setting.value, origin: 'default', source: '' };
   });
-  return sizedByMemory(settings, sources.containerBytes);
+  return sizedByValues(sizedByMemory(settings, sources.containerBytes));
+};
+
+/** Raises the limits that nobody has set, where their defaults cannot hold the largest value. */
+const sizedByValues = (settings: readonly Effective[]): readonly Effective[] => {
+  const config = limitsIn(settings);
+  if (config.valueBytesMax <= LIMITS.valueBytesMax.value) return settings;
+  const raised = raiseSizeLimits(config, (name) =>
+    settings.some(({ setting, origin }) => setting.name === name && origin === 'default'),
+  );
+  return settings.map((each) => {
+    const { setting } = each;
+    const source = raised.get(setting.name);
+    if (source === undefined) return each;
+    return { setting, value: valueIn(config, setting.name), origin: 'derived', source };
+  });
 };
 
 /** Gives the limits that nobody has set their share of `memory`, or else of the container's limit. */
@@ -129,10 +145,14 @@ const sizedByMemory = (
   });
 };
 
+const limitsIn = (settings: readonly Effective[]): Config => {
+  const values = new Map(settings.map(({ setting, value }) => [setting.name, value]));
+  return valuesOf(LIMITS, (name) => values.get(name) as number);
+};
+
 /** The limits among `settings`. Throws RangeError for a combination that cannot be. */
 export const configFrom = (settings: readonly Effective[]): Config => {
-  const values = new Map(settings.map(({ setting, value }) => [setting.name, value]));
-  const config = valuesOf(LIMITS, (name) => values.get(name) as number);
+  const config = limitsIn(settings);
   const impossible = impossibleIn(config);
   if (impossible !== undefined) throw new RangeError(impossible);
   return config;

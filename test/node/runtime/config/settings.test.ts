@@ -108,8 +108,14 @@ settings('a combination that cannot be is refused with both names', () => {
     [{ redialMinMs: 2000 }, /redialMinMs .* redialMaxMs/],
     [{ suspicion: { suspectAfterMs: 2000 } }, /suspectAfterMs .* suspicion\.downAfterMs/],
     [{ admission: { restMaxMs: 5001 } }, /restMaxMs .* exchangeRepairTimeoutMs/],
-    [{ valueBytesMax: 8 * 2 ** 20 }, /valueBytesMax .* replica\.recordBytesMax/],
-    [{ valueBytesMax: 2 ** 21 }, /links\.clientFrameBytesMax .* no room for valueBytesMax/],
+    [
+      { valueBytesMax: 8 * 2 ** 20, replica: { recordBytesMax: '4MiB' } },
+      /valueBytesMax .* replica\.recordBytesMax/,
+    ],
+    [
+      { valueBytesMax: 2 ** 21, links: { clientFrameBytesMax: '2MiB' } },
+      /links\.clientFrameBytesMax .* no room for valueBytesMax/,
+    ],
     [
       { clientBufferBytesMax: 2 ** 24 },
       /clientBufferBytesMax .* six times replica\.recordBytesMax/,
@@ -125,6 +131,28 @@ settings('a combination that cannot be is refused with both names', () => {
   ] as const) {
     assert.throws(() => configWith(config), { name: 'RangeError', message: names });
   }
+});
+
+settings('valueBytesMax raises only the dependent limits that are too low and not set', () => {
+  const derivedMiB = (content: object) => {
+    const all = effectiveSettings(sources(file(content)));
+    // The command hands every value to startNode, which checks it again.
+    assert.deepEqual(configWith(configFrom(all)), configFrom(all));
+    const derived = all.filter(({ origin }) => origin === 'derived');
+    return Object.fromEntries(derived.map(({ setting, value }) => [setting.name, value / 2 ** 20]));
+  };
+  assert.deepEqual(derivedMiB({ valueBytesMax: '1984KiB' }), {});
+  assert.deepEqual(derivedMiB({ valueBytesMax: '4MiB', links: { clientFrameBytesMax: 5e6 } }), {});
+  assert.deepEqual(derivedMiB({ valueBytesMax: '16MiB' }), {
+    'replica.recordBytesMax': 16,
+    'links.clientFrameBytesMax': 17,
+    'links.peerFrameBytesMax': 49,
+    clientBufferBytesMax: 97,
+  });
+  assert.deepEqual(derivedMiB({ valueBytesMax: '5MB', replica: { recordBytesMax: '10MiB' } }), {
+    'links.clientFrameBytesMax': 5,
+    clientBufferBytesMax: 61,
+  });
 });
 
 settings('an option of startNode in a file or a variable is answered with its setting', () => {
