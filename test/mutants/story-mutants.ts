@@ -718,6 +718,11 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     story: ['test/live/local-client', 'time stands still'],
   },
   {
+    name: 'a ping whose own write destroys an unread DRAINED (D6)',
+    changes: [['src/client/transport/node-socket', 'gather(); ws.ping(', 'ws.ping(']],
+    story: ['test/live/paused-client', 'has stopped during the pause'],
+  },
+  {
     name: 'DRAINED with a request in flight (D6)',
     changes: [['src/node/clients/client-api/client-session', 'if (!this.isIdle)', 'if (false)']],
     story: ['test/node/clients/client-api/client-port', 'says DRAINED only'],

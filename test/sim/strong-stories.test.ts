@@ -544,8 +544,9 @@ stories('a proposer that is stopped while it backs off leaves no timer', () => {
   let isStopped = false;
   // Each failed round doubles the pause before the next.
   const fail = (left) =>
-    world.ask(proposer, putOf(0, 'v'), ({ message }) => {
+    world.ask(proposer, putOf(0, 'v'), ({ message, details }) => {
       assert.match(message, /has a full disk/);
+      assert.equal(details.diskFull, true);
       if (left > 0) return fail(left - 1);
       proposer.node.stop(() => (isStopped = true));
     });

@@ -106,7 +106,8 @@ type Failure = { readonly code: ErrorCode; readonly details: ErrorDetails };
 
 /** Whether only more disk space can help, so that a retry at the same node is futile (RULES A14). */
 export const needsDiskSpace = ({ code, details }: Failure): boolean =>
-  code === 'INSUFFICIENT_STORAGE' && details['retryAfterMs'] === undefined;
+  (code === 'INSUFFICIENT_STORAGE' || details['diskFull'] === true) &&
+  details['retryAfterMs'] === undefined;
 
 /** Combines the refusals of two nodes. A full disk must not hide that the other may soon accept. */
 export const combinedRefusal = <F extends Failure>(earlier: F | undefined, latest: F): F =>

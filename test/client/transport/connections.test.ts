@@ -342,6 +342,19 @@ connections('full disks end a write at once, and an earlier attempt stays unknow
   assert.deepEqual([(await retried).outcome, (await fresh).outcome], ['unknown', 'refused']);
 });
 
+connections('full disks end the write of a strong key at once too', async () => {
+  const { client, clock, dialled } = world();
+  const putting = errorOf(client.put('lock:a', 'x'));
+  await clock.advance(0);
+  answer(dialled[0], failed('QUORUM_NOT_MET', { strong: true, diskFull: true }));
+  await clock.advance(6000);
+  const { code, outcome } = await putting;
+  assert.deepEqual(
+    [code, outcome, dialled.flatMap(({ heard }) => heard).length],
+    ['QUORUM_NOT_MET', 'unknown', 1],
+  );
+});
+
 connections('retries despite a full disk if the node says when', async () => {
   const { client, clock, dialled } = world();
   const putting = client.put('a', 'x');

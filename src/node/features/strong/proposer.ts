@@ -443,5 +443,6 @@ export const noMajority = (
   const details = { outcome: 'refused', strong: true, wanted, got: left.length, missing };
   const lost = objections.filter(({ why }) => why === 'other-disk').length;
   const advice = acceptors.length - lost < wanted ? `. ${LOST_DISKS_ADVICE}` : '';
-  return failed('QUORUM_NOT_MET', message + advice, details);
+  const diskFull = objections.some(({ why }) => why === 'full');
+  return failed('QUORUM_NOT_MET', message + advice, { ...details, ...(diskFull && { diskFull }) });
 };
