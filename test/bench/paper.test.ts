@@ -9,7 +9,7 @@ import { imbalanceOf } from '../../bench/paper/balance.ts';
 import { startBehindProxies } from '../../bench/paper/slow-links.ts';
 import { versionsSeen } from '../../bench/paper/versions.ts';
 import { temporaryFolder } from '../../bench/support/folder.ts';
-import { connect } from '../../src/client/index.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const test = suite('the benchmark of the paper');

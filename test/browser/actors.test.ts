@@ -4,9 +4,9 @@
  */
 import * as assert from 'node:assert/strict';
 import { launchChromium } from '../../bench/support/chromium.ts';
-import { connect } from '../../src/client/index.ts';
 import { startLocalCluster } from '../live/by-hand.ts';
 import { cli } from '../live/harness.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const actors = suite('the Actors view');

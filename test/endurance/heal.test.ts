@@ -3,13 +3,13 @@ import * as assert from 'node:assert/strict';
 import { closeSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
-import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import type { RepairStatus } from '../../src/node/repair/anti-entropy/repair-commands.ts';
 import type { StreamReport } from '../../src/core/load/stream-report.ts';
 import { eventually } from '../eventually.ts';
 import { assertEqualOnDisk } from '../live/disks.ts';
 import { LiveCluster, cli } from '../live/harness.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const heal = suite('live nodes heal');
@@ -95,7 +95,7 @@ heal(
     const cluster = await LiveCluster.start(3);
     try {
       const others = cluster.urls.slice(0, 2);
-      await using client = connect(others, { timeoutMs: 20_000 });
+      await using client = connect(others);
       const keys = Array.from({ length: KEYS }, (_, i) => i).values();
       const fill = async (): Promise<void> => {
         for (const i of keys) await client.put(`key ${i}`, valueOf(i));
@@ -158,7 +158,7 @@ heal(
       assert.equal(done.code, 0, done.stdout + done.stderr);
       // It answers alone, and knows the newest of every key.
       await cluster.kill('n1', 'n2');
-      await using alone = connect(cluster.urlOf('n3'), { timeoutMs: 20_000 });
+      await using alone = connect(cluster.urlOf('n3'));
       let wrong = 0;
       for (let i = 0; i < KEYS; i++) {
         const read = await alone.get(`key ${i}`, { r: 1 });
@@ -226,7 +226,7 @@ heal(
       assert.ok(damaged >= 2, `${damaged} rows found damaged`);
       await whenWhole(url);
       await cluster.kill('n1', 'n3');
-      await using alone = connect(url, { timeoutMs: 20_000 });
+      await using alone = connect(url);
       for (let i = 0; i < 200; i++) {
         const read = await alone.get(`key ${i}`, { r: 1 });
         assert.deepEqual(read.texts(), [`needle ${i} in the hay`]);

@@ -18,11 +18,11 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { coterieStore } from '../../src/client/express-session.ts';
 import type { SessionModule } from '../../src/client/express-session.ts';
-import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { KeyvCoterie } from '../../src/client/keyv.ts';
 import { eventually } from '../eventually.ts';
 import { LiveCluster } from '../live/harness.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const adapters = suite('stores for others');

@@ -10,12 +10,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
-import { connect } from '../../src/client/index.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
 import { CA, N1_CERT, N1_KEY } from '../live/certificates.ts';
 import { cli } from '../live/harness.ts';
+import { connect } from '../nodes.ts';
 import { respClient } from '../redis/resp-client.ts';
 import { suite } from '../suite.ts';
 import { startLoad } from '../upgrade/workloads.ts';
@@ -166,7 +166,7 @@ const startDeployment = async () => {
 
 haproxy('two deploys fail no request, and none counts twice', async () => {
   const { urls, port, restart, untilSafe, incrementOnce } = await startDeployment();
-  await using db = connect(urls, { token, timeoutMs: 30_000 });
+  await using db = connect(urls, { token });
   const ioredis = () => {
     const redis = new Redis(port, '127.0.0.1', { password: token }).on('error', () => undefined);
     ends.push(() => redis.disconnect());

@@ -7,9 +7,9 @@
 import * as assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { connect } from '../../src/client/index.ts';
 import { KeyvCoterie } from '../../src/client/keyv.ts';
 import { eventually } from '../eventually.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const [folder, url] = process.argv.slice(2);

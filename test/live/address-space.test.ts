@@ -3,9 +3,9 @@ import * as assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connect } from '../../src/client/index.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
+import { connect } from '../nodes.ts';
 import { respClient } from '../redis/resp-client.ts';
 import { suite } from '../suite.ts';
 
@@ -30,8 +30,7 @@ const under = (spareMiB, args) => {
 const FLAGS = '--listen=127.0.0.1:0 --admin=off --partitions=4 --request-timeout-ms=30000';
 const startArgs = (name) => ['start', `--data=${join(dir, name)}`, ...FLAGS.split(' ')];
 const fileOf = (name) => join(dir, name, 'coterie.mdb');
-const clientOf = async (node) =>
-  connect((await node.listening()).url, { timeoutMs: 30_000, retriesMax: 0 });
+const clientOf = async (node) => connect((await node.listening()).url, { retriesMax: 0 });
 const valueOf = (at) => Buffer.alloc(1_000_000, at);
 
 /** Writes until a put fails. */

@@ -3,9 +3,10 @@ import * as assert from 'node:assert/strict';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { CoterieError, connect } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
+import { CoterieError } from '../../src/client/index.ts';
+import { startNode as startPlainNode } from '../../src/index.ts';
 import { launch } from '../launch.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { cli } from './harness.ts';
 
@@ -14,7 +15,7 @@ const dir = mkdtempSync(join(tmpdir(), 'coterie-inputs-'));
 inputs.after(() => rmSync(dir, { recursive: true, force: true }));
 
 inputs('any bytes may be a key, and no table shows them raw [bad input 10d]', async () => {
-  const node = await startNode({ dataDir: join(dir, 'keys'), id: 'n1', logLevel: 'silent' });
+  const node = await startNode({ dataDir: join(dir, 'keys'), id: 'n1' });
   try {
     const client = node.client();
     const keys = ['\0', 'line\nbreak', '../../etc/passwd', '\u001b[2J', '<script>', '\u202e'];
@@ -55,7 +56,7 @@ inputs('an option of startNode that is none, or cannot be, is refused by its nam
     [{ logTo: console }, /^logTo: expected a stream, or .* for a logger/],
     [{ stopping: 'drain' }, /^stopping: expected one of at-once, /],
   ] as const) {
-    const started = startNode({ dataDir: join(dir, 'never'), ...(options as object) });
+    const started = startPlainNode({ dataDir: join(dir, 'never'), ...(options as object) });
     await assert.rejects(started, { name: 'RangeError', message: named });
   }
   assert.ok(!existsSync(join(dir, 'never')));
@@ -65,12 +66,12 @@ inputs('an option of startNode that is undefined is not given', async () => {
   const unset = { id: undefined, listen: undefined, seeds: undefined, bootstrap: undefined };
   const more = { n: undefined, admin: undefined, security: undefined, config: undefined };
   const dataDir = join(dir, 'unset');
-  const node = await startNode({ ...unset, ...more, dataDir, logLevel: 'silent' });
+  const node = await startPlainNode({ ...unset, ...more, dataDir, logLevel: 'silent' });
   await node.stop();
 });
 
 inputs('what no frame can hold is refused, and nobody else on the connection notices', async () => {
-  const node = await startNode({ dataDir: join(dir, 'large'), id: 'n1', logLevel: 'silent' });
+  const node = await startNode({ dataDir: join(dir, 'large'), id: 'n1' });
   const client = connect(node.url);
   try {
     await client.put('small', 'v');
@@ -107,7 +108,7 @@ inputs(
     const over = new AbortController();
     void exited.then(() => over.abort());
     const { url } = await listening();
-    const client = connect(url, { timeoutMs: 60_000 });
+    const client = connect(url);
     const acknowledged: number[] = [];
     try {
       for (let i = 0; i < 8; i++) {

@@ -1,6 +1,6 @@
 /** `coterie status --wait` after real nodes have missed writes beyond their hints (RULES C11). */
 import * as assert from 'node:assert/strict';
-import { connect } from '../../src/client/index.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 
@@ -10,7 +10,7 @@ const KEYS = Array.from({ length: 2000 }, (_, at) => `k${at}`);
 const FLAGS = ['--partitions', '16', '--replica-hints-max', '10'];
 
 const inBatches = async (url, each) => {
-  await using db = connect(url, { addresses: 'given', timeoutMs: 30_000 });
+  await using db = connect(url, { addresses: 'given' });
   const results = [];
   for (let at = 0; at < KEYS.length; at += 50) {
     results.push(...(await Promise.all(KEYS.slice(at, at + 50).map((key) => each(db, key)))));

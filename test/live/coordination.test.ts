@@ -1,11 +1,11 @@
 /** Clients that know the owners (paper § 6.4), on real nodes: no hop, and nothing lost when nodes die. */
 import * as assert from 'node:assert/strict';
-import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { partitionOf } from '../../src/core/ring/ring.ts';
 import { eventually } from '../eventually.ts';
 import { yieldToStartingNodes } from '../launch.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster } from './harness.ts';
 
@@ -21,7 +21,7 @@ coordination.after(() => shared?.end());
 /** A client that has the ring and is connected to every node. */
 const coordinating = async (cluster: LiveCluster): Promise<Client> => {
   await cluster.until(({ nodes }) => nodes.every(({ address }) => address !== ''));
-  const client = connect(cluster.urls, { coordination: 'client', timeoutMs: 20_000 });
+  const client = connect(cluster.urls, { coordination: 'client' });
   try {
     await client.put('probe', 'x');
     await eventually('it reads its replicas', async () => {
@@ -64,7 +64,7 @@ coordination('an owner is asked, and none but owners, once the ring is known', a
   const cluster = await LiveCluster.start(5);
   try {
     await cluster.until(({ nodes }) => nodes.every(({ address }) => address !== ''));
-    await using client = connect(cluster.urls, { timeoutMs: 20_000 });
+    await using client = connect(cluster.urls);
     const { partitions, owners, nodes } = await client.ring();
     const ownersOf = (key: string): readonly string[] => {
       const partition = partitionOf(nodeDigest.md5(new TextEncoder().encode(key)), partitions);

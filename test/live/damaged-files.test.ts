@@ -5,11 +5,11 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { META as PAGE, newerMeta, treeAt } from '../../src/adapters/lmdb-pages.ts';
-import { startNode } from '../../src/index.ts';
 import { META } from '../../src/node/storage/meta/meta-rows.ts';
 import { compactDataDirectory, verifyDataDirectory } from '../../src/server/offline.ts';
 import { eventually } from '../eventually.ts';
 import { MAIN } from '../launch.ts';
+import { nodesIn } from '../nodes.ts';
 import { ROOT, buildAt } from '../release/build.ts';
 import { suite } from '../suite.ts';
 import { editFile, editRows, flipIn, flipped, rowsOf } from './data-file.ts';
@@ -18,8 +18,7 @@ const files = suite('damaged files');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-files-'));
 files.after(() => rmSync(dir, { recursive: true, force: true }));
 
-const start = (dataDir, more) =>
-  startNode({ dataDir, id: 'n1', partitions: 4, logLevel: 'silent', ...more });
+const start = nodesIn(dir, { id: 'n1', partitions: 4 });
 
 /** The directory of a stopped node with a strong key and some others. */
 const used = async (name) => {

@@ -5,10 +5,9 @@ import { connect as dial } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
+import { connect, startNode } from '../nodes.ts';
 import { startNodes } from '../redis/nodes.ts';
 import { encoded } from '../redis/resp-client.ts';
 import { inScratch } from '../release/scratch.ts';
@@ -25,7 +24,7 @@ const startAt = (dir, ...flags) => {
 
 deploy('a start waits for the directory of another process, for a time or until a signal', () =>
   inScratch(async (dataDir, start) => {
-    const holder = await start({ dataDir, partitions: 4 });
+    const holder = await start(dataDir, { partitions: 4 });
     await holder.client().set('k', 'kept');
     const config = { lockWaitMs: 3_600_000 };
     await assert.rejects(startNode({ dataDir, config }), /in use by this process/);
@@ -42,7 +41,7 @@ deploy('a start waits for the directory of another process, for a time or until 
       await eventually('it waits', () => log().includes(AWAITED));
     await signalled.end('SIGINT');
     await holder.stop();
-    await using db = connect((await listening).url, { timeoutMs: 30_000 });
+    await using db = connect((await listening).url);
     assert.equal((await db.get('k')).text(), 'kept');
     for (const name of ['SIGINT', 'SIGTERM']) successor.child.kill(name);
     assert.deepEqual(await successor.exited, [0, null], 'two signals at once count as one');
@@ -53,7 +52,7 @@ deploy('a request that crosses the stop is refused, and repeated at the next sta
   inScratch(async (dir) => {
     await using first = startAt(dir);
     const { url } = await first.listening();
-    await using db = connect(url, { timeoutMs: 60_000 });
+    await using db = connect(url);
     await db.increment('n');
     first.child.kill('SIGTERM');
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);

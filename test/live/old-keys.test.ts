@@ -4,17 +4,14 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SUM, bundleOf, oldCounter, oldHash, writeBackup } from '../../bench/age/old-states.ts';
-import { connect } from '../../src/client/index.ts';
 import { FILE_HEAD, fileNameOf } from '../../src/core/backup/backup.ts';
-import { startNode } from '../../src/index.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 
 const old = suite('old keys');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-old-keys-'));
 old.after(() => rmSync(dir, { recursive: true, force: true }));
-
-const PATIENT = { timeoutMs: 60_000 };
 
 const backupOf = async (name, state) => {
   const bundle = bundleOf(state, Date.now());
@@ -39,7 +36,7 @@ old('a key of over 256 MiB is restored, and explain shows its writers', async ()
       await output(['explain', 'views', '--timeout', '60s'], url),
       /map of 1000 fields .* 20000 /,
     );
-    const db = await connect(url, PATIENT);
+    const db = await connect(url);
     const value = await db
       .mapOf('views')
       .get('f999')
@@ -67,11 +64,11 @@ old('with tokens, the status does not name the key', async () => {
     await output(['token', 'add', '--file', tokensFile, '--name', 'ops', '--role', 'admin']),
   );
   const { folder } = await backupOf('private', oldCounter(1000));
-  const options = { id: 'n1', dataDir: join(dir, 'n1'), listen: '127.0.0.1:0', logLevel: 'silent' };
+  const options = { id: 'n1', dataDir: join(dir, 'n1'), listen: '127.0.0.1:0' };
   const node = await startNode({ ...options, security: { tokensFile } });
   try {
     await output(['restore', folder, '--token-file', tokenFile], node.url);
-    await node.client().counterOf('private').increment(1, PATIENT);
+    await node.client().counterOf('private').increment(1);
     const status = await output(['status', '--token-file', tokenFile], node.url);
     assert.match(status, /has 1001 writers/);
     assert.doesNotMatch(status, /private/);

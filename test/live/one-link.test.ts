@@ -6,9 +6,9 @@ import { createConnection, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
-import { connect } from '../../src/client/index.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const oneLink = suite('one link between real nodes');
@@ -57,7 +57,7 @@ const processes = () => {
 
 /** Writes to both nodes through the one at `port`, at least once, until `isDone`. */
 const writeUntil = async (port, isDone = () => true) => {
-  await using db = connect(`ws://127.0.0.1:${port}`, { timeoutMs: 20_000 });
+  await using db = connect(`ws://127.0.0.1:${port}`);
   await eventually(String(isDone), async () => {
     const wasDone = isDone();
     await db.put(crypto.randomUUID(), 'v', { w: 2, strict: true });

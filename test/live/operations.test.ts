@@ -1,8 +1,8 @@
 /** Many keys at once, scans, the ring and repairs, on three real nodes. */
 import * as assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
-import { connect } from '../../src/client/index.ts';
 import type { Client, GotOne } from '../../src/client/index.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster } from './harness.ts';
 
@@ -22,7 +22,7 @@ const keysOf = async (client: Client, prefix: string | Uint8Array): Promise<stri
 operations('many puts and gets take few messages, and a dead node loses none of them', async () => {
   const cluster = await LiveCluster.start(3);
   try {
-    await using client = connect(cluster.urls, { timeoutMs: 20_000 });
+    await using client = connect(cluster.urls);
     const entries = Array.from({ length: 700 }, (_, i) => ({ key: `many:${i}`, value: `v${i}` }));
     const put = await collect(client.putMany(entries));
     assert.deepEqual(
@@ -75,7 +75,7 @@ operations(
   async () => {
     const cluster = await LiveCluster.start(3);
     try {
-      await using client = connect(cluster.urls, { timeoutMs: 20_000 });
+      await using client = connect(cluster.urls);
       const names = Array.from({ length: 500 }, (_, i) => `s:${String(i).padStart(3, '0')}`);
       const put = await collect(client.putMany(names.map((key) => ({ key, value: 'v' }))));
       assert.deepEqual(errorsOf(put), []);

@@ -20,12 +20,11 @@ import { hexOf } from '../../src/core/base/ids.ts';
 import { verifyDataDirectory } from '../../src/server/offline.ts';
 import { openStorage, readStored } from '../../src/server/storage.ts';
 import { askEveryNode, statusOf } from '../../src/cli/admin/operator.ts';
-import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import { META } from '../../src/node/storage/meta/meta-rows.ts';
 import { LOG_TABLE } from '../../src/ports/storage.ts';
 import { DATA_FORMAT, loadIdentity, saveIdentity } from '../../src/node/storage/meta/book-store.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 
@@ -106,7 +105,7 @@ operator(
     assert.deepEqual([verified.kind, verified.damaged], ['backup', 0]);
 
     const dataDir = join(dir, 'small');
-    const common = { dataDir, id: 'solo', logLevel: 'silent', partitions: 16 } as const;
+    const common = { dataDir, id: 'solo', partitions: 16 } as const;
     const restored = await startNode(common);
     try {
       for (let round = 0; round < 2; round++) {
@@ -154,7 +153,7 @@ operator(
 operator('a record larger than a frame of a client comes back from a backup', async () => {
   const backup = join(dir, 'large');
   const large = (byte: number) => new Uint8Array(1024 * 1024).fill(byte);
-  const common = { id: 'solo', logLevel: 'silent', partitions: 8 } as const;
+  const common = { id: 'solo', partitions: 8 } as const;
   const source = await startNode({ ...common, dataDir: join(dir, 'large-source') });
   try {
     const client = source.client();
@@ -196,7 +195,10 @@ operator('a record larger than a frame of a client comes back from a backup', as
       await client.admin('restore.part', { ...part, key: new Uint8Array([9, i]) });
     }
     const one = { ...part, key: new Uint8Array([9, 9]) };
-    await assert.rejects(client.admin('restore.part', one), { code: 'OVERLOADED' });
+    // With a long timeout, the client would retry until the other uploads have expired.
+    await assert.rejects(client.admin('restore.part', one, { timeoutMs: 5000 }), {
+      code: 'OVERLOADED',
+    });
   } finally {
     await restored.stop();
   }
@@ -204,7 +206,7 @@ operator('a record larger than a frame of a client comes back from a backup', as
 
 operator('verify finds a flipped byte, in a backup and in a data directory', async () => {
   const dataDir = join(dir, 'flipped');
-  const node = await startNode({ dataDir, id: 'solo', logLevel: 'silent', partitions: 4 });
+  const node = await startNode({ dataDir, id: 'solo', partitions: 4 });
   const backup = join(dir, 'flipped-backup');
   try {
     await node.client().put('k', 'a text that is easy to find');
@@ -241,7 +243,7 @@ operator('verify finds a flipped byte, in a backup and in a data directory', asy
 
 operator('verify and compact outlive a file that ends whoever reads it, and say so', async () => {
   const dataDir = join(dir, 'zeros');
-  await using node = await startNode({ dataDir, id: 'solo', logLevel: 'silent', partitions: 4 });
+  await using node = await startNode({ dataDir, id: 'solo', partitions: 4 });
   const text = 'found on many pages '.repeat(90);
   const entries = Array.from({ length: 500 }, (_, i) => ({ key: `k${i}`, value: text }));
   for await (const put of node.client().putMany(entries)) assert.ok(!('error' in put));
@@ -269,7 +271,7 @@ operator('verify and compact outlive a file that ends whoever reads it, and say 
 });
 
 operator('a node that cannot decode what it stored of itself says what to do', async () => {
-  const options = { id: 'solo', logLevel: 'silent', partitions: 4, admin: 'off' } as const;
+  const options = { id: 'solo', partitions: 4, admin: 'off' } as const;
   const [first, book] = [new Uint8Array([0xff, 0xff, 0xff]), new TextEncoder().encode('book')];
   const { self, lives, progress, remembered, round, forgotten, returns } = META;
   const own = [self, lives, progress, remembered, round, forgotten, returns];
@@ -470,9 +472,7 @@ operator('the log names the story of a slow request, and that tells it step by s
 });
 
 operator('a node without an inspector says why it has no stories', async () => {
-  await using node = await startNode({
-    ...{ dataDir: join(dir, 'untold'), id: 'solo', logLevel: 'silent', admin: 'off' },
-  });
+  await using node = await startNode({ dataDir: join(dir, 'untold'), id: 'solo', admin: 'off' });
   const { code, stderr } = await cli(['story'], node.url);
   assert.deepEqual([code, /solo records no requests.*--admin/.test(stderr)], [1, true], stderr);
 });
@@ -480,7 +480,7 @@ operator('a node without an inspector says why it has no stories', async () => {
 operator(
   'a fault is applied, shown and taken back where that is allowed, and nowhere else',
   async () => {
-    const common = { id: 'solo', logLevel: 'silent', admin: '127.0.0.1:0' } as const;
+    const common = { id: 'solo', admin: '127.0.0.1:0' } as const;
     const open = await startNode({ ...common, dataDir: join(dir, 'faulty'), faults: 'allowed' });
     try {
       await json(['fault', 'slow-disk', '150'], open.url);
@@ -511,7 +511,7 @@ operator(
   'a data directory of a newer format is refused by its path, and left as it was',
   async () => {
     const dataDir = join(dir, 'newer');
-    const common = { dataDir, id: 'solo', logLevel: 'silent' } as const;
+    const common = { dataDir, id: 'solo' } as const;
     await (await startNode(common)).stop();
     const storage = openStorage(dataDir);
     const identity = { ...loadIdentity(storage)!, format: DATA_FORMAT + 1 };
@@ -528,7 +528,7 @@ operator(
 operator('a log with hashed keys names none, not even of a damaged record', async () => {
   const lines: string[] = [];
   const common = { dataDir: join(dir, 'discreet'), id: 'solo' } as const;
-  await using whole = await startNode({ ...common, logLevel: 'silent' });
+  await using whole = await startNode(common);
   await whole.client().put('alice', 'v', { dw: 1 });
   await whole.stop();
   const storage = openStorage(common.dataDir);

@@ -5,8 +5,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { startNode } from '../../src/index.ts';
 import { MAIN, launch } from '../launch.ts';
+import { startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const systems = suite('other systems, by a mock');
@@ -43,7 +43,7 @@ systems('Windows: a node locks its directory, and keeps a value through compact'
 });
 
 systems('Windows: a backup is written', async () => {
-  const node = await startNode({ dataDir: join(dir, 'node'), partitions: 4, logLevel: 'silent' });
+  const node = await startNode({ dataDir: join(dir, 'node'), partitions: 4 });
   try {
     await node.client().put('k', 'v');
     const said = await runOn('win32', [MAIN, 'backup', 'backup', '--url', node.url, '--json']);

@@ -7,19 +7,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { WebSocket } from 'ws';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { connect } from '../../src/client/index.ts';
 import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { encodeCbor } from '../../src/wire/cbor.ts';
 import { OPS } from '../../src/wire/client-messages.ts';
 import { decodeServerReply } from '../../src/wire/reply-codec.ts';
 import { eventually } from '../eventually.ts';
+import { connect } from '../nodes.ts';
 import { startNodes } from '../redis/nodes.ts';
 import { CLOSED, encoded } from '../redis/resp-client.ts';
 import { suite } from '../suite.ts';
 
 const pubsub = suite('pub/sub on real nodes');
 const folder = mkdtempSync(join(tmpdir(), 'coterie-pubsub-'));
-const PATIENT = { timeoutMs: 60_000 };
 let cluster;
 
 pubsub.before(async () => {
@@ -57,10 +56,8 @@ const rawSubscriber = async (url) => {
 const next = async (messages) => (await messages.next()).value;
 
 pubsub('all kinds of client hear each other in order, until they leave', async () => {
-  await using db = connect(cluster.nodes[0].url, PATIENT);
-  const inProcess = await cluster.nodes[1]
-    .client()
-    .subscribe('grü?*', { pattern: true, ...PATIENT });
+  await using db = connect(cluster.nodes[0].url);
+  const inProcess = await cluster.nodes[1].client().subscribe('grü?*', { pattern: true });
   const overSocket = await db.subscribe(['other', 'grün']);
   const texts = Array.from({ length: 300 }, (_, at) => `${at}`);
   const counts = await Promise.all(texts.map((text) => db.publish('grün', text)));
@@ -78,7 +75,7 @@ pubsub('all kinds of client hear each other in order, until they leave', async (
 });
 
 pubsub('a message waits for the earlier writes of its client', async () => {
-  await using db = connect(cluster.nodes[0].url, PATIENT);
+  await using db = connect(cluster.nodes[0].url);
   const writes = [() => db.put('a', '1'), () => db.set('b', '1'), () => db.increment('c')];
   for (const write of writes) {
     const ended = [];
@@ -104,7 +101,7 @@ pubsub(
 );
 
 pubsub('bad input gets an error that names it', async () => {
-  await using db = connect(cluster.nodes[0].url, PATIENT);
+  await using db = connect(cluster.nodes[0].url);
   await assert.rejects(db.publish('c', {}), /text or bytes/);
   await assert.rejects(db.subscribe(7), /a channel/);
   await assert.rejects(db.subscribe([]), /the channels/);
@@ -158,7 +155,7 @@ pubsub('the prefixes of a token guard channels and patterns, also when they chan
     );
   grant('read:in:', 'write:out:', 'read:?');
   await using own = await startNodes(1, { security: { tokensFile } });
-  await using db = connect(own.nodes[0].url, { token: 't', ...PATIENT });
+  await using db = connect(own.nodes[0].url, { token: 't' });
   const redis = own.connect();
   await redis.call('HELLO 3 AUTH default t');
   const denied = [
@@ -189,7 +186,7 @@ pubsub('the prefixes of a token guard channels and patterns, also when they chan
 });
 
 pubsub('a message of 8 MiB crosses nodes to both kinds of client, and no larger one', async () => {
-  await using db = connect(cluster.nodes[2].url, PATIENT);
+  await using db = connect(cluster.nodes[2].url);
   const [publisher, listener, own] = [
     cluster.connect(0),
     cluster.connect(1),
@@ -236,7 +233,7 @@ pubsub('subscribers on the client port that do not read share one copy of a mess
 });
 
 pubsub('a client whose node stops subscribes again at another, and says so', async () => {
-  await using db = connect(cluster.nodes[0].url, PATIENT);
+  await using db = connect(cluster.nodes[0].url);
   const messages = await db.subscribe('c');
   const redis = cluster.connect();
   await redis.call('SUBSCRIBE c');

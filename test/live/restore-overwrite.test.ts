@@ -7,9 +7,8 @@ import { manifestOf } from '../../src/cli/backup/backup-files.ts';
 import { overwrite as overwriteThrough } from '../../src/cli/backup/overwrite.ts';
 import { RestoreSource } from '../../src/cli/backup/restore-source.ts';
 import { Selection } from '../../src/cli/backup/selection.ts';
-import { connect } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { pictureOf, strongOf, writeEveryKind } from './every-kind.ts';
 import { LiveCluster, cli } from './harness.ts';
@@ -43,7 +42,7 @@ overwrites.before(async () => {
   const defaults = ['--defaults', 'cache:=ttl:1h', '--defaults', 'session:=lww'];
   const flags = ['--partitions', '8', '--strong', strongOf(PREFIX), ...defaults];
   cluster = await LiveCluster.start(3, flags);
-  db = connect(cluster.urls, { timeoutMs: 30_000 });
+  db = connect(cluster.urls);
   keys = await writeEveryKind(db, PREFIX);
   for (const name of ['deleted', 'expired', 'x']) await db.put(PREFIX + name, 'old');
   await db.delete(`${PREFIX}deleted`);
@@ -161,7 +160,7 @@ overwrites('an older sibling comes back, and last-write-wins shows it at no mome
   await db.set('raced:now a string', 'present');
   const newestOf = async (key) => (await db.get(key, { lastWriteWins: true })).texts();
   const shown = new Set();
-  await using observed = connect(cluster.urls, { timeoutMs: 30_000 });
+  await using observed = connect(cluster.urls);
   for (const method of ['put', 'delete', 'operate']) {
     const write = observed[method].bind(observed);
     observed[method] = async (key, ...args) => {
@@ -192,7 +191,6 @@ overwrites('an export marks the values that last-write-wins hides', async () => 
 overwrites('a key beyond the limits stays untouched, is named, and fails the command', async () => {
   const node = await startNode({
     dataDir: join(dir, 'small'),
-    logLevel: 'silent',
     config: {
       valueBytesMax: 500_000,
       collections: { membersMax: 11_000 },

@@ -3,8 +3,8 @@ import * as assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connect } from '../../src/client/index.ts';
 import { eventually } from '../eventually.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { HOUR_MS, pictureOf, strongOf, writeEveryKind } from './every-kind.ts';
 import { LiveCluster, cli } from './harness.ts';
@@ -17,7 +17,7 @@ const STRONG = ['--strong', strongOf('')];
 
 const withCluster = async (count, partitions, body) => {
   const cluster = await LiveCluster.start(count, ['--partitions', partitions, ...STRONG]);
-  const db = connect(cluster.urls, { timeoutMs: 30_000 });
+  const db = connect(cluster.urls);
   try {
     return await body(cluster, db);
   } finally {

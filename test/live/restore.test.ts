@@ -4,12 +4,11 @@ import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { connect } from '../../src/client/index.ts';
 import { encodeEntries } from '../../src/core/backup/backup.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
-import { startNode } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
 import { DEFAULT_DETECTION } from '../launch.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 
@@ -20,14 +19,9 @@ restores.after(() => rmSync(dir, { recursive: true, force: true }));
 const KEYS = Array.from({ length: 300 }, (_, i) => `k${i}`);
 const folder = join(dir, 'backup');
 
-const withNode = async (name, body, options = {}) => {
-  const dataDir = join(dir, name);
-  const node = await startNode({ dataDir, logLevel: 'silent', partitions: 16, ...options });
-  try {
-    await body(node, node.client());
-  } finally {
-    await node.stop();
-  }
+const withNode = async (body, options = {}) => {
+  await using node = await startNode({ partitions: 16, ...options });
+  await body(node, node.client());
 };
 
 const withCluster = async (count, body, flags = []) => {
@@ -41,7 +35,7 @@ const withCluster = async (count, body, flags = []) => {
 
 /** The keys that a read at `url` does not find. */
 const absentAt = async (url, options) => {
-  const db = connect(url, { addresses: 'given', timeoutMs: 20_000 });
+  const db = connect(url, { addresses: 'given' });
   try {
     const read = await Promise.all(KEYS.map((key) => db.get(key, options)));
     return KEYS.filter((key, at) => read[at].text() !== `of ${key}`);
@@ -51,7 +45,7 @@ const absentAt = async (url, options) => {
 };
 
 restores.before(() =>
-  withNode('source', async (node, db) => {
+  withNode(async (node, db) => {
     await Promise.all(KEYS.map((key) => db.put(key, `of ${key}`)));
     assert.equal((await cli(['backup', folder], node.url)).code, 0);
   }),
@@ -122,7 +116,7 @@ restores('while a node joins, the owners after the next step need the keys too',
     async (cluster) => {
       const url = cluster.urlOf('n1');
       await cluster.startStranger('n3');
-      const newcomer = connect(cluster.urlOf('n3'), { addresses: 'given', timeoutMs: 30_000 });
+      const newcomer = connect(cluster.urlOf('n3'), { addresses: 'given' });
       await newcomer.admin('transfers.pause').finally(() => newcomer.close());
       const joined = await cli(['node', 'join', 'n3', '--yes'], url);
       assert.equal(joined.code, 0, joined.stderr);
@@ -163,7 +157,7 @@ restores('strong keys need their majority', async () => {
     await db.put('lock:a', 'ann');
     assert.equal((await cli(['backup', strong], node.url)).code, 0);
   };
-  await withNode('strong', writeLock, { strong: ['lock:'] });
+  await withNode(writeLock, { strong: ['lock:'] });
   await withCluster(
     3,
     async (cluster) => {
@@ -193,7 +187,7 @@ const changedCopy = (name, change) => {
 };
 
 restores('a partial backup is called that, and restores with 0', () =>
-  withNode('of-partial', async ({ url }) => {
+  withNode(async ({ url }) => {
     const copy = changedCopy('partial', (manifest) => {
       manifest.files.splice(14);
       manifest.files[3].complete = false;
@@ -209,7 +203,7 @@ restores('a partial backup is called that, and restores with 0', () =>
 );
 
 restores('a record that cannot be read is named, and stops no other', () =>
-  withNode('of-odd', async ({ url }) => {
+  withNode(async ({ url }) => {
     const copy = changedCopy('odd', ({ files: [first] }, path) => {
       const row = { key: keyOfText('odd\x1b[2J'), record: Uint8Array.of(9, 9) };
       appendFileSync(join(path, first.file), encodeEntries([row], nodeDigest.crc32));
@@ -224,7 +218,7 @@ restores('a record that cannot be read is named, and stops no other', () =>
 );
 
 restores('a selection merges only its keys, and newer writes are pointed out', () =>
-  withNode('of-some', async ({ url }, db) => {
+  withNode(async ({ url }, db) => {
     const run = async (...args) => cli(['restore', folder, ...args], url);
     assert.match((await run('--prefix', 'k29', '--key', 'k1')).stdout, /^12 records merged.*\n$/);
     assert.equal((await absentAt(url)).length, 288);

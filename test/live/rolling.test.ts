@@ -1,10 +1,10 @@
 /** An upgrade as clients see it: one node after the other is stopped and started, under load. */
 import * as assert from 'node:assert/strict';
-import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import type { Status } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
 import { DEFAULT_DETECTION, yieldToStartingNodes } from '../launch.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli, untilStatus } from './harness.ts';
 import { greet, helloAs } from './stranger.ts';
@@ -72,7 +72,7 @@ const roll = async (versions: readonly ('this-version' | 'next-minor')[]): Promi
     const lost: string[] = [];
     await Promise.all(
       [...load.written].map(async ([key, value]) => {
-        const { values } = await client.get(key, { r: 2, timeoutMs: 20_000 });
+        const { values } = await client.get(key, { r: 2 });
         if (values.length !== 1 || Buffer.from(values[0]!).toString() !== value) lost.push(key);
       }),
     );

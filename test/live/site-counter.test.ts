@@ -1,7 +1,7 @@
 /** One counter in two sites of real processes, incremented on both sides of a cut. */
 import * as assert from 'node:assert/strict';
-import { connect } from '../../src/client/index.ts';
 import { eventually } from '../eventually.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster } from './harness.ts';
 
@@ -13,7 +13,7 @@ const EACH = 25;
 counter('the total is exact after a cut between the sites has healed', async () => {
   const flags = ['--bootstrap', 'eu/n1,eu/n2,us/n3,us/n4', '--partitions', '4', '--allow-faults'];
   const cluster = await LiveCluster.start(4, flags);
-  const clients = cluster.urls.map((url) => connect(url, { timeoutMs: 30_000 }));
+  const clients = cluster.urls.map((url) => connect(url));
   const [eu, , us] = clients;
   const links = async (type) => {
     for (const [at, db] of clients.entries()) {

@@ -2,20 +2,19 @@
 import * as assert from 'node:assert/strict';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect, json } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
+import { json } from '../../src/client/index.ts';
+import { connect, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 
 const strong = suite('strong keys at real nodes');
-const PATIENT = { timeoutMs: 60_000, retriesMax: 200 };
 const LEASE = { ttlMs: 120_000 };
 let cluster, db, clients;
 
 strong.before(async () => {
   cluster = await LiveCluster.start(3, ['--strong', 'lock:,n:', '--partitions', '8']);
   clients = ['server', 'owner', 'client'].map((coordination) =>
-    connect(cluster.urls, { ...PATIENT, coordination }),
+    connect(cluster.urls, { retriesMax: 200, coordination }),
   );
   [db] = clients;
   await Promise.all(clients.map((client) => client.get('n:ready')));
@@ -40,7 +39,7 @@ const nextToken = async (client) => {
   return lease.token;
 };
 const alone = (name, options) =>
-  startNode({ dataDir: join(cluster.dir, name), partitions: 2, logLevel: 'silent', ...options });
+  startNode({ dataDir: join(cluster.dir, name), partitions: 2, ...options });
 
 strong('a prefix is added only while it is empty, and then has one winner', async () => {
   await db.put('user:old', 'v', { w: 3 });
@@ -89,7 +88,7 @@ strong('a restore needs the prefixes, writes only absent keys, and raises tokens
   const node = await alone('other', { strong: ['user:'] });
   try {
     const other = node.client();
-    await other.put('user:alice', 'newer', { timeoutMs: 60_000 });
+    await other.put('user:alice', 'newer');
     await says('status --wait', 3, /no node can be spared: there is only one/, node.url);
     await says(['restore', backup], 3, /coterie strong add lock: n:\n/, node.url);
     await says('strong add lock: n:', 0, /n: is strong/, node.url);
@@ -152,7 +151,7 @@ strong('a node keeps its vote through a compaction, and not if it was restored',
     const node = await alone('single', { strong: ['s:'], ...options });
     await task(node.client()).finally(() => node.stop());
   };
-  await during({}, (own) => own.put('s:k', 'v', { timeoutMs: 60_000 }));
+  await during({}, (own) => own.put('s:k', 'v'));
   assert.equal((await cli(['compact', join(cluster.dir, 'single')])).code, 0);
   await during({}, async (own) => assert.equal((await own.get('s:k')).text(), 'v'));
   await during({ restored: true }, (own) => assert.rejects(own.get('s:k'), /has lost its disk/));

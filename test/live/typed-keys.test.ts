@@ -5,29 +5,20 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connect } from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
-import { eventually } from '../eventually.ts';
 import { MAIN } from '../launch.ts';
+import { connect, startCluster, startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { cli, startCli } from './harness.ts';
 
 const typed = suite('typed keys at real nodes');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-typed-'));
-const nodes = [];
+let nodes = [];
 let db;
 
 typed.before(async () => {
-  for (const id of ['a', 'b', 'c']) {
-    const seeds = nodes.map(({ url }) => url);
-    const options = { bootstrap: 'a,b,c', partitions: 16, logLevel: 'silent' };
-    nodes.push(await startNode({ id, dataDir: join(dir, id), seeds, ...options }));
-  }
+  ({ nodes } = await startCluster(['a', 'b', 'c'], { partitions: 16 }));
   db = nodes[0].client();
-  await db.increment('ready', 1, { w: 3, timeoutMs: 30_000 });
-  await eventually('all owners answer reads', () =>
-    nodes.every((node) => node.status().incomplete === 0),
-  );
+  await db.increment('ready', 1, { w: 3 });
 });
 
 typed.after(async () => {
@@ -133,7 +124,7 @@ typed('a backup of typed keys has format 2, and no restore counts an increment t
   await succeeds('restore', nodes[0]);
   assert.deepEqual([await db.increment('saved'), await db.increment('deleted')], [26, 21]);
 
-  const other = await startNode({ id: 'a', dataDir: join(dir, 'other'), logLevel: 'silent' });
+  const other = await startNode({ id: 'a', dataDir: join(dir, 'other') });
   try {
     const client = other.client();
     await client.increment('saved', 100);

@@ -7,9 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { BACKLOG_BYTES_MAX } from '../../src/adapters/log-output.ts';
-import { startNode } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
+import { startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { DEADLINE_MS, startLoneNode } from './lone-node.ts';
 

@@ -58,7 +58,7 @@ for (const release of releasesFrom('4064d1e8')) {
       const { found } = readJson(kept, 'facts.json').collections;
       assert.deepEqual([findings, records], [[], found.records]);
       await run('compact', dataDir);
-      const db = (await start({ dataDir, recoverStrong: true })).client();
+      const db = (await start(dataDir, { recoverStrong: true })).client();
       await checkCollections(db);
       assert.ok((await db.get({ database: 15, name: `${STRONG}a` })).version > 0);
     }),
@@ -68,7 +68,7 @@ for (const release of releasesFrom('4064d1e8')) {
     `${release}: a backup is restored and taken again, and also fits a strong prefix`,
     () =>
       inScratch(async (dir, start) => {
-        const node = await start({ dataDir: join(dir, 'data'), partitions: 2, strong: [STRONG] });
+        const node = await start('data', { partitions: 2, strong: [STRONG] });
         await run('restore', join(kept, 'collections-backup'), '--url', node.url);
         await checkCollections(node.client());
         // This one takes several pieces in each direction.
@@ -84,8 +84,7 @@ for (const release of releasesFrom('4064d1e8')) {
         }
 
         await node.stop();
-        const other = await start({
-          dataDir: join(dir, 'other'),
+        const other = await start('other', {
           partitions: 1,
           strong: ['large:', 'small:', STRONG],
         });

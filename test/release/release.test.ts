@@ -1,13 +1,11 @@
 /** The two promises of a release: programs keep working, and what it stored opens whole. */
 import * as assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { open } from 'lmdb';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import * as library from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { DATA_FORMAT } from '../../src/node/storage/meta/book-store.ts';
 import { DueIndex } from '../../src/node/storage/indexes/due-index.ts';
@@ -17,6 +15,7 @@ import { decodeCursors } from '../../src/node/repair/streaming/cursors.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { eventually } from '../eventually.ts';
 import { editRows, flipped, rowsOf } from '../live/data-file.ts';
+import { connect } from '../nodes.ts';
 import { respClient } from '../redis/resp-client.ts';
 import { suite } from '../suite.ts';
 import {
@@ -33,27 +32,11 @@ import { checkRows, textsIn } from './sample-rows.ts';
 import { PREFIXES, checkKeys, nextToken } from './sample-strong.ts';
 import { COMMANDS, checkTransactions, pushInOneTransaction } from './sample-transactions.ts';
 import { checkSample } from './sample.ts';
-import { markAsOriginal, run } from './scratch.ts';
+import { inScratch, markAsOriginal, run } from './scratch.ts';
 import { surfaceOf } from './surface.ts';
 
 const promises = suite('what a release promised');
 const today = buildAt(ROOT);
-
-/** Runs `body` with a way to start nodes in an empty folder, and cleans up after it. */
-const inScratch = async (body) => {
-  const dir = mkdtempSync(join(tmpdir(), 'coterie-release-'));
-  const nodes = [];
-  const start = async (name, options = {}) => {
-    nodes.push(await startNode({ dataDir: join(dir, name), logLevel: 'silent', ...options }));
-    return nodes.at(-1);
-  };
-  try {
-    await body(dir, start);
-  } finally {
-    await Promise.all(nodes.map((node) => node.stop()));
-    rmSync(dir, { recursive: true, force: true });
-  }
-};
 
 const countsIn = async (dir) => {
   const { code, stdout, stderr } = await today.cli(['verify', dir, '--json']);
@@ -161,7 +144,7 @@ for (const release of RELEASES) {
         () => [first, second, last].every(isRefilled) && hints() === 0,
       );
       await checkSample(last.client(), library, { r: 3 });
-      if (facts.collections) await checkCollections(last.client({ timeoutMs: 60_000 }));
+      if (facts.collections) await checkCollections(last.client());
     }),
   );
 
@@ -180,7 +163,7 @@ for (const release of RELEASES) {
     inScratch(async (_, start) => {
       const node = await start('n1', { security: { tokensFile: join(kept, 'tokens.json') } });
       const outcomes = async (token) => {
-        const db = library.connect(node.url, { token });
+        const db = connect(node.url, { token });
         const tries = [
           db.put('cart:a', 'v'),
           db.put('cart:*a', 'v'),
@@ -209,13 +192,13 @@ for (const release of RELEASES) {
         await markAsOriginal(unpack(id, join(dir, id)), birthmark);
       }
       const us = await start('us1');
-      const far = us.client({ timeoutMs: 60_000 });
+      const far = us.client();
       const count = async () => (await far.get('crossing')).text();
       await checkRows(far, library);
       assert.equal(await count(), '11');
 
       const eu = await start('eu1', { seeds: [us.url] });
-      const db = eu.client({ timeoutMs: 60_000 });
+      const db = eu.client();
       assert.deepEqual(
         eu.status().nodes.map(({ site }) => site),
         ['eu', 'us'],
@@ -234,7 +217,7 @@ for (const release of RELEASES) {
     inScratch(async (_, start) => {
       const node = await start('new', { partitions: 1, strong: PREFIXES });
       await run('restore', join(kept, 'sites-backup'), '--url', node.url);
-      const db = node.client({ timeoutMs: 60_000 });
+      const db = node.client();
       await checkRows(db, library);
       await checkKeys(db);
       assert.equal((await db.get('crossing')).text(), '11');
@@ -264,7 +247,7 @@ for (const release of releasesFrom('055cc55b')) {
     inScratch(async (dir, start) => {
       unpack('signed', join(dir, 'n1'));
       const node = await start('n1', { security: { tokensFile: join(kept, 'tokens.json') } });
-      await using db = library.connect(node.url, { token: facts.signed.token });
+      await using db = connect(node.url, { token: facts.signed.token });
       assert.equal((await db.get('user:42:cart')).values.length, 2);
       await db.put('user:42:cart', 'both', {
         context: Buffer.from(facts.signed.context, 'base64'),

@@ -18,7 +18,7 @@ rows('a data directory opens whole, and takes its cursors and contexts', () =>
     const file = gunzipSync(readFileSync(join(kept, 'stopped.mdb.gz')));
     writeFileSync(join(dataDir, 'coterie.mdb'), file);
     await run('verify', dataDir);
-    const db = (await start({ dataDir })).client();
+    const db = (await start(dataDir)).client();
     await checkRows(db, library);
     const { context, cursor } = readJson(kept, 'facts.json');
     assert.deepEqual(await textsIn(db.range('room', { cursor })), ['is carol']);
@@ -29,7 +29,7 @@ rows('a data directory opens whole, and takes its cursors and contexts', () =>
 
 rows('a backup is restored into another ring, whose own backup has the same format', () =>
   inScratch(async (dir, start) => {
-    const node = await start({ dataDir: join(dir, 'data'), partitions: 1 });
+    const node = await start('data', { partitions: 1 });
     await run('restore', join(kept, 'backup'), '--url', node.url);
     await checkRows(node.client(), library);
     await run('backup', join(dir, 'backup'), '--url', node.url);

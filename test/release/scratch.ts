@@ -3,9 +3,9 @@ import * as assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { startNode } from '../../src/index.ts';
 import { carryMarks } from '../../src/node/requests/replica/completeness.ts';
 import { openStorage } from '../../src/server/storage.ts';
+import { nodesIn } from '../nodes.ts';
 import { ROOT, buildAt } from './build.ts';
 
 export const run = async (...args) => {
@@ -20,17 +20,18 @@ export const markAsOriginal = async (dataDir, birthmark) => {
   await new Promise((resolve) => storage.close(resolve));
 };
 
-/** Runs `body` with an empty folder and a way to start a node in it. */
+/** Runs `body` with an empty directory and a way to start nodes in it, and cleans up after it. */
 export const inScratch = async (body) => {
   const dir = mkdtempSync(join(tmpdir(), 'coterie-stored-'));
-  let node;
+  const nodes = [];
+  const start = async (name, options) => {
+    nodes.push(await nodesIn(dir)(name, options));
+    return nodes.at(-1);
+  };
   try {
-    await body(
-      dir,
-      async (options) => (node = await startNode({ logLevel: 'silent', ...options })),
-    );
+    await body(dir, start);
   } finally {
-    await node?.stop();
+    await Promise.all(nodes.map((node) => node.stop()));
     rmSync(dir, { recursive: true, force: true });
   }
 };

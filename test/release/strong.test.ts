@@ -23,7 +23,7 @@ stored('a data directory opens with its votes, contexts and tokens', () =>
     unpack(dataDir);
     await markAsOriginal(dataDir, birthmark);
     await run('verify', dataDir);
-    const db = (await start({ dataDir })).client();
+    const db = (await start(dataDir)).client();
     await checkKeys(db);
     const { version } = await db.put('added:value', 'next', {
       context: Buffer.from(context, 'base64'),
@@ -36,7 +36,7 @@ stored('a data directory opens with its votes, contexts and tokens', () =>
 stored('a copy of it is whole after a recovery', () =>
   inScratch(async (dataDir, start) => {
     unpack(dataDir);
-    const node = await start({ dataDir });
+    const node = await start(dataDir);
     await run('strong', 'recover', '--yes', '--url', node.url);
     await checkKeys(node.client());
   }),
@@ -44,7 +44,7 @@ stored('a copy of it is whole after a recovery', () =>
 
 stored('a backup is restored into another ring', () =>
   inScratch(async (dataDir, start) => {
-    const node = await start({ dataDir, partitions: 1, strong: PREFIXES });
+    const node = await start(dataDir, { partitions: 1, strong: PREFIXES });
     await run('restore', join(kept, 'backup'), '--url', node.url);
     await checkKeys(node.client());
     assert.ok((await nextToken(node.client())) > token);

@@ -1,7 +1,7 @@
 /** Catching up, and `coterie status --wait`, beside the last release without it (RULES C11). */
 import * as assert from 'node:assert/strict';
-import { connect } from '../../src/client/index.ts';
 import { eventually } from '../eventually.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { buildRelease, today, withCluster } from './clusters.ts';
 
@@ -13,14 +13,14 @@ const KEYS = 2000;
 const settings = ['--partitions=16', '--replica-hints-max=10'];
 
 const putKeys = async (url, name) => {
-  await using db = connect(url, { addresses: 'given', timeoutMs: 30_000 });
+  await using db = connect(url, { addresses: 'given' });
   for (let first = 0; first < KEYS; first += 50) {
     await Promise.all(Array.from({ length: 50 }, (_, at) => db.put(`${name}${first + at}`, 'x')));
   }
 };
 
 const streamedTo = async (url) => {
-  await using db = connect(url, { addresses: 'given', timeoutMs: 30_000 });
+  await using db = connect(url, { addresses: 'given' });
   return (await db.status()).streams.records;
 };
 
