@@ -555,6 +555,21 @@ stories('a proposer that is stopped while it backs off leaves no timer', () => {
   assert.equal(proposer.clock.pending, 0);
 });
 
+stories('one full disk is not blamed for a majority that a restart would restore', () => {
+  const { world, owners, putOf } = strong();
+  const [proposer, full, restarting] = owners;
+  full.disk.faults.freeBytes = DEFAULT_CONFIG.replica.freeBytesMin - 1;
+  world.ask(proposer, putOf(0, 'v', { key: 'other' }), () => undefined);
+  world.clock.advance(2000);
+  world.crash(restarting);
+  world.clock.advance(3000);
+  let reply;
+  world.ask(proposer, putOf(0, 'v'), (answer) => (reply = answer));
+  until(world, 'the answer', () => reply !== undefined, 10_000, 1);
+  assert.match(reply.message, /has a full disk/);
+  assert.equal(reply.details.diskFull, undefined);
+});
+
 stories('the status of a stopped node asks no other node for its disk', () => {
   const { world, owners } = strong();
   const [{ node, clock, name }] = owners;

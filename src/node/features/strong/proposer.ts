@@ -443,6 +443,8 @@ export const noMajority = (
   const details = { outcome: 'refused', strong: true, wanted, got: left.length, missing };
   const lost = objections.filter(({ why }) => why === 'other-disk').length;
   const advice = acceptors.length - lost < wanted ? `. ${LOST_DISKS_ADVICE}` : '';
-  const diskFull = objections.some(({ why }) => why === 'full');
+  // An acceptor that is out of reach may only be restarting, and then completes the majority.
+  const isLasting = acceptors.length - objections.length < wanted;
+  const diskFull = isLasting && objections.some(({ why }) => why === 'full');
   return failed('QUORUM_NOT_MET', message + advice, { ...details, ...(diskFull && { diskFull }) });
 };
