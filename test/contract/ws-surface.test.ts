@@ -225,15 +225,18 @@ it('headers of 20 KB get 431, bytes that are no HTTP 400 [bad input 4a]', async 
 it(
   'whoever dribbles headers, or says nothing at all, is cut at the handshake timeout [bad input 4b]',
   async ({ links }) => {
-    const [dribbler, mute] = [raw(links), raw(links)];
-    dribbler.socket.write('GET /v1 HTTP/1.1\r\nHost: localhost\r\nX: ');
+    const [dribbler, stalled, mute] = [raw(links), raw(links), raw(links)];
+    for (const { socket } of [dribbler, stalled])
+      socket.write('GET /v1 HTTP/1.1\r\nHost: localhost\r\nX: ');
     const dribble = setInterval(() => dribbler.socket.write('x'), 20);
     try {
-      await turnsUntil(() => dribbler.isOver() && mute.isOver());
+      await turnsUntil(() => dribbler.isOver() && stalled.isOver() && mute.isOver());
     } finally {
       clearInterval(dribble);
     }
-    assert.match(dribbler.heard(), /^HTTP\/1\.1 408 /);
+    assert.match(stalled.heard(), /^HTTP\/1\.1 408 /);
+    // A byte that crosses the close resets the connection, and Windows then drops the unread answer.
+    if (process.platform !== 'win32') assert.match(dribbler.heard(), /^HTTP\/1\.1 408 /);
   },
   { limits: { handshakeTimeoutMs: 200 } },
 );
