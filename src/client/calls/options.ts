@@ -9,7 +9,7 @@ export type OperationOptions = {
   readonly strict?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
   /** W3C Trace Context of the parent span; the inspector's spans become part of its trace. */
-  readonly traceparent?: string | null | undefined;
+  readonly traceparent?: string | undefined;
 };
 export type PublishOptions = Pick<OperationOptions, 'timeoutMs' | 'signal' | 'traceparent'>;
 export type SubscribeOptions = PublishOptions & {
