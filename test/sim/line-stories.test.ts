@@ -3,6 +3,9 @@ import * as assert from 'node:assert/strict';
 import { clientOver } from '../../src/client/direct-transport.ts';
 import { keyOfText, putId } from '../../src/core/base/ids.ts';
 import { withKnobs } from '../../src/core/base/knobs.ts';
+import { WaitingLine } from '../../src/node/requests/coordinator/waiting-line.ts';
+import { Stages } from '../../src/node/runtime/turns/stages.ts';
+import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
 import { codeOf } from './cluster.ts';
 import { signedCluster } from './signed-cluster.ts';
@@ -35,7 +38,7 @@ const queuedAt = ({ hosts }) =>
 const send = ({ hosts, clock }, connection, request, leftMs = request.timeoutMs) => {
   const [{ handler }, sent, sentMs] = [hosts[0].node, {}, clock.nowMs];
   const deadline = handler.deadlineOf({ ...request, timeoutMs: leftMs });
-  deadline.caller = connection && { connection, isRedis: connection === 'redis' };
+  deadline.caller = connection && { connection };
   const hear = (reply) =>
     Object.assign(sent, { reply, code: codeOf(reply), ms: clock.nowMs - sentMs });
   handler.handle(request, hear, deadline);
@@ -74,31 +77,54 @@ stories('reads of one key wait for half of the throttle, and all else passes the
   assert.deepEqual(codesOf([...burst, ...others]), ['value', 'applied']);
 });
 
-/** Overloads a node with puts from `connectionAt`, and returns those and the requests of `other`. */
+/**
+ * Floods a line from `connectionAt` with twice what its throttle admits, one request at a time.
+ * Returns the requests of the flood and of `other` from the time of shedding.
+ */
 const besideFlood = (connectionAt, other, everyMs) => {
-  const world = typed({ nodes: 1, config: { coordinatorsMax: 32 } }).world;
-  fill(world, 50);
+  const time = new WorldClock();
+  const clock = new LifeClock(time);
+  let isFull = true;
+  const line = new WaitingLine({
+    clock,
+    stages: new Stages(clock, { log: assert.fail }),
+    turns: { meter: () => () => true },
+    router: { room: 32, isFull: () => isFull, blockingReads: () => 0 },
+    nursery: { refused() {} },
+  });
+  const ask = (connection) => {
+    const [sent, sentMs] = [{}, time.nowMs];
+    const end = (code) => Object.assign(sent, { code, ms: time.nowMs - sentMs });
+    const caller = { connection, isRedis: connection === 'redis' };
+    const begin = () => {
+      isFull = true;
+      end('served');
+    };
+    const deadline = { caller, leftMs: 5000, beginWithinMs: 5000 };
+    if (!line.takes(getOf(), ({ code }) => end(code), deadline, begin)) end('OVERLOADED');
+    return sent;
+  };
   const [flood, others] = [[], []];
   for (let ms = 0; ms < 3000; ms++) {
-    world.clock.advance(1);
-    flood.push(send(world, connectionAt(ms), putOf(world)));
-    if (ms > 1500 && ms % everyMs === 0) others.push(send(world, other, putOf(world)));
+    flood.push(ask(connectionAt(ms)));
+    if (ms >= 2400 && ms < 2900 && ms % everyMs === 0) others.push(ask(other));
+    if (ms % 2 === 0) isFull = false;
+    line.advanceSoon();
+    time.advance(1);
   }
-  world.clock.advance(6000);
-  return { flood, others };
+  return { flood: flood.slice(2400, 2900), others };
 };
 
 stories('a light client is served beside a flood', () => {
   for (const connectionAt of [() => 'redis', (ms) => 1 + (ms % 3)])
-    assert.deepEqual(codesOf(besideFlood(connectionAt, 'light', 70).others), ['applied']);
+    assert.deepEqual(codesOf(besideFlood(connectionAt, 'light', 70).others), ['served']);
 });
 
 stories('many small clients are shed together, and do not starve Redis commands', () => {
-  const { flood, others } = besideFlood((ms) => 1 + ms, 'redis', 10);
-  const late = flood.slice(2500);
-  assert.ok(late.filter(({ ms }) => ms === 0).length > late.length / 2);
-  assert.deepEqual(codesOf(others), ['applied']);
-  assert.ok(others.slice(-50).every(({ ms }) => ms < 250));
+  const { flood, others } = besideFlood((ms) => 1 + ms, 'redis', 6);
+  const shed = flood.filter(({ code, ms }) => code === 'OVERLOADED' && ms === 0);
+  assert.ok(shed.length > flood.length / 2);
+  assert.ok(others.every(({ code, ms }) => code === 'served' && ms < 100));
 });
 
 stories('a get does not overtake the write before it', () => {
