@@ -173,12 +173,12 @@ export const openLmdbStorage = (
     writing: () => commits.writing,
     birthmark: () => birthmarkOf(path),
     usage: () => {
-      const { freeBytes } = diskSpace(path);
+      const { freeBytes, totalBytes } = diskSpace(path);
       const fileBytes = statSync(path).size;
       const mapRoomBytes = Math.max(0, bytesMax - 2 * MAP_MARGIN_BYTES - fileBytes);
       return mapRoomBytes < freeBytes
-        ? { fileBytes, freeBytes: mapRoomBytes, limitedBy: 'address space' }
-        : { fileBytes, freeBytes };
+        ? { fileBytes, freeBytes: mapRoomBytes, totalBytes: bytesMax, limitedBy: 'address space' }
+        : { fileBytes, freeBytes, totalBytes };
     },
     reusableBytes: () => {
       const { freePages, pageSize } = countPages(environment);

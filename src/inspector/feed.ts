@@ -204,8 +204,12 @@ export class Feed {
     for (const [id, { atMs }] of this.#reports) {
       if (nowMs - atMs > REPORT_AGE_MS_MAX) this.#reports.delete(id);
     }
-    const reports = [...this.#reports.values()].map(({ gauges }) => gauges);
-    return { ...tell, verdict: verdictOf(tell.gauges.status, reports) };
+    const { status } = tell.gauges;
+    // The last report of a node that has been lost since would pass for a sign of life.
+    const others = status.nodes.flatMap(({ id, health }) =>
+      health === 'healthy' ? (this.#reports.get(id)?.gauges.status ?? []) : [],
+    );
+    return { ...tell, verdict: verdictOf(status, others) };
   }
 
   #tell(viewer: Viewer, node: NodeId, told: Tell): void {

@@ -129,6 +129,8 @@ export type Storage = {
   usage(): {
     readonly fileBytes: number;
     readonly freeBytes: number;
+    /** The size of the volume, or of the address space, if it is known. */
+    readonly totalBytes?: number | undefined;
     readonly limitedBy?: 'address space';
   };
   /** Bytes of the file that are free for later commits; absent where a file has no such bytes. */

@@ -14,7 +14,7 @@ export type Watch = {
   /** A coordinator is about to be born with `input`, on machine `machine`. */
   born(request: RequestId, machine: string, input: unknown, batch?: WatchedBatch): CoordinatorWatch;
   /** A request on `key` was answered `reply` before a coordinator was born for it. */
-  refused(machine: string, key: Key, reply: object): void;
+  refused(machine: string, key: Key, reply: object, asked?: object): void;
   /** The supervisor of the long-lived actors; called before it starts. */
   supervises(supervisor: AnyActorRef): void;
   /** `message` with the cause of the current work, if that is recorded. */

@@ -111,6 +111,10 @@ inspector('ring, nodes and owners are what the cluster says of itself', async ()
   const { nodes, partitions, n } = await statusNow();
   await says(panel('ring'), `${partitions} partitions, N = ${n}`);
   await says(page.locator('.verdict'), '3 of 3 up');
+  await says(
+    page.locator('.figures'),
+    /requests per second\d.*errors per second\d.*p99.*free disk space.*\d \w+B/,
+  );
   const legend = await page.locator('.legend').innerText();
   for (const { id, partitions: owned } of nodes) {
     assert.match(legend, new RegExp(`${id}\\s+zone default ${owned} partitions`));
@@ -513,6 +517,23 @@ inspector('a node killed from the page: hints rise, and drain when it is back', 
     (await statusNow()).nodes.map(({ hints }) => hints),
     [0, 0, 0],
   );
+});
+
+inspector('a cluster that accepts no writes is red on every view', async () => {
+  const press = async (name: string): Promise<void> => {
+    await view('faults');
+    for (const id of ['n2', 'n3'])
+      await page.locator(`[data-process=${id}]`).getByRole('button', { name, exact: true }).click();
+  };
+  const outage = page.locator('.verdict.failed');
+  await press('kill');
+  for (const name of ['ring', 'requests', 'actors', 'health', 'log', 'data', 'faults']) {
+    await view(name);
+    await says(page.locator(`[data-view=${name}]`).locator(outage), 'n1 accepts no writes');
+  }
+  await press('start');
+  await view('ring');
+  await says(page.locator('.verdict:not(.failed)'), '3 of 3 up');
 });
 
 inspector('a paused node is silent, and the node that serves the page is known again', async () => {

@@ -261,6 +261,10 @@ security('a node with another secret is not ready, and the others are', async ()
   );
   assert.equal((await ready(n3)).status, 503);
   assert.match(n3.status().notes.join(), new RegExp(`${n1.url} .*same cluster secret`));
+  const { stdout } = await cli(['status'], n3.url);
+  assert.match(stdout, /^\d of \d up, credentials do not match/);
+  assert.match(stdout.match(/^note: .*/m)![0], /same cluster secret/);
+  assert.doesNotMatch(stdout, /network/);
   await n2.stop();
   assert.equal((await ready(n1)).status, 200, 'it was let in once');
   writeFileSync(wrong.secretFile, SECRET);

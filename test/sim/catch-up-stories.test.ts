@@ -177,8 +177,7 @@ stories('the node that refused a hint reports the owner until that has compared'
   assert.deepEqual([node, hasMissedWrites, c.heldAt(2, [KEY])], ['n3', true, 0]);
   assert.equal(valueOf('coterie_hints_refused_total', 'n3'), 1);
   assert.ok(valueOf('coterie_owner_behind_seconds', 'n3') >= 30);
-  const reports = c.statuses().map((status) => ({ status, hintsByTarget: [] }));
-  const { findings } = verdictOf(reports[0].status, reports);
+  const { findings } = verdictOf(first.node.status(), c.statuses());
   assert.equal(findings.filter((each) => each.startsWith('n3 is behind')).length, 1);
   assert.deepEqual(c.obstacles(), [], 'a full disk is not waited for');
 

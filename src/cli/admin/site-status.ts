@@ -4,7 +4,7 @@ import type { Client } from '../../client/index.ts';
 import { ageText } from '../../core/base/age-text.ts';
 import { bytesText } from '../../core/base/bytes-text.ts';
 import type { Status } from '../../index.ts';
-import { isFarBehind, siteFigures } from '../../inspector/data/site-figures.ts';
+import { siteFigures, siteNotes } from '../../inspector/data/site-figures.ts';
 import type { AllSiteFigures, NodeLinks, SitePair } from '../../inspector/data/site-figures.ts';
 import type { Relayed } from '../../node/clients/admin/admin-relay.ts';
 import { tableText } from '../shared/table.ts';
@@ -45,20 +45,8 @@ export const gatherSites = async (client: Client, status: Status): Promise<Statu
 
 /** `status` with the figures of its sites, and notes on those that need attention. */
 export const withSites = (status: Status, reports: readonly NodeLinks[]): StatusOfSites => {
-  const { sites, replication } = siteFigures(status, reports);
-  const unreached = sites
-    .filter(({ up }) => up === 0)
-    .map(
-      ({ name }) =>
-        `${status.node} reaches no node of the site ${name}: writes follow when it is back; until then reaping waits, and scope 'all' fails`,
-    );
-  const behind = replication
-    .filter(isFarBehind)
-    .map(
-      ({ from, to, behindMs }) =>
-        `the site ${to} is up to ${ageText(behindMs)} behind ${from}: if ${from} is destroyed, its writes of that time may be lost`,
-    );
-  return { ...status, sites, replication, notes: [...status.notes, ...unreached, ...behind] };
+  const figures = siteFigures(status, reports);
+  return { ...status, ...figures, notes: [...status.notes, ...siteNotes(status, figures)] };
 };
 
 export const siteTables = ({ sites, replication }: AllSiteFigures): readonly string[] => [

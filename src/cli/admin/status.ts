@@ -4,9 +4,10 @@ import type { Command } from 'commander';
 import type { Client } from '../../client/index.ts';
 import { counted } from '../../core/base/counted.ts';
 import type { Status } from '../../index.ts';
-import { headlineOf } from '../../inspector/data/verdict.ts';
-import { cutLinkNotes, seenByAll } from './cut-links.ts';
-import type { NodeSeenByAll } from './cut-links.ts';
+import { cutLinkNotes, seenByAll } from '../../inspector/data/cut-links.ts';
+import type { NodeSeenByAll } from '../../inspector/data/cut-links.ts';
+import type { Verdict } from '../../inspector/data/records.ts';
+import { NOT_ASKED, verdictOf } from '../../inspector/data/verdict.ts';
 import { answered, askEveryNode, showing, shows, statusOf } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { gatherSites, hasSites, siteTables, withSites } from './site-status.ts';
@@ -16,6 +17,7 @@ import { durationIn } from '../shared/flag-values.ts';
 import { byName, tableText } from '../shared/table.ts';
 
 type StatusFlags = OperatorFlags & { readonly wait?: number | true };
+type Judged = (Status | StatusOfSites) & { readonly verdict?: Verdict };
 
 export const addStatusCommand = (program: Command): void => {
   shows(program.command('status'), 'status --url ws://127.0.0.1:7400 --watch')
@@ -40,15 +42,14 @@ export const addStatusCommand = (program: Command): void => {
     );
 };
 
-const seenByOne = async (client: Client): Promise<Status> => {
-  const status = await statusOf(client);
-  return hasSites(status) ? gatherSites(client, status) : status;
+const seenByOne = async (client: Client): Promise<Judged> => {
+  const own = await statusOf(client);
+  const status = hasSites(own) ? await gatherSites(client, own) : own;
+  return { ...status, verdict: verdictOf(status) };
 };
 
-const NOT_ASKED = ' could not be asked: ';
-
 /** Only a node itself knows that it is being refilled, for example, or that its disk is full. */
-const notedByAll = async (client: Client, flags: OperatorFlags): Promise<Status> => {
+const notedByAll = async (client: Client, flags: OperatorFlags): Promise<Judged> => {
   const status = await statusOf(client);
   const all = await askEveryNode(client, flags, statusOf);
   const ours = answered(all);
@@ -57,8 +58,10 @@ const notedByAll = async (client: Client, flags: OperatorFlags): Promise<Status>
   const silent = all.flatMap((each) =>
     'unreachable' in each ? [each.node + NOT_ASKED + each.unreachable] : [],
   );
-  const notes = [...cutLinkNotes(ours), ...noted, ...silent, ...versionNotes(ours)];
-  const combined = { ...status, nodes: seenByAll(status, ours), notes };
+  const found = [...silent, ...versionNotes(ours)];
+  const notes = [...cutLinkNotes(ours), ...noted, ...found];
+  const verdict = verdictOf(status, ours, found);
+  const combined = { ...status, nodes: seenByAll(status, ours), notes, verdict };
   return hasSites(status) ? withSites(combined, ours) : combined;
 };
 
@@ -76,7 +79,8 @@ export const versionNotes = (statuses: readonly Status[]): readonly string[] => 
 const ROWS_AT_A_GLANCE = 16;
 const NAMES_MAX = 10;
 
-export const tableOf = (status: Status | StatusOfSites): string => {
+export const tableOf = (status: Judged): string => {
+  const { headline, findings } = status.verdict ?? verdictOf(status);
   const isOfSites = 'replication' in status;
   const head = [
     ...(isOfSites ? ['SITE'] : []),
@@ -104,7 +108,7 @@ export const tableOf = (status: Status | StatusOfSites): string => {
   const copies = isOfSites ? `${status.sites.length} sites` : `N = ${status.n}`;
   const facts = `cluster ${status.cluster}, ${copies}, ${status.partitions} partitions; ${status.node} runs ${versionOf(status)}`;
   return [
-    verdictOf(status),
+    headline + caveatOf(status),
     facts,
     tableText(head, byName(rows, isOfSites ? 2 : 1)).trimEnd(),
     ...(rows.length > ROWS_AT_A_GLANCE ? [summaryOf(status)] : []),
@@ -115,18 +119,14 @@ export const tableOf = (status: Status | StatusOfSites): string => {
     ...memoryOf(status),
     ...backgroundOf(status),
     reapingOf(status),
-    ...status.notes.map((note) => `note: ${note}`),
+    ...findings.map((note) => `note: ${note}`),
     '',
   ].join('\n');
 };
 
-const verdictOf = (status: Status): string => {
-  const { node, nodes, notes } = status;
+const caveatOf = ({ node, nodes }: Status): string => {
   const wereAllAsked = nodes.every((each) => each.id === node || 'notHealthyFor' in each);
-  // The headline already counts the nodes that are not healthy.
-  const lost = nodes.filter(({ health }) => health !== 'healthy');
-  const others = notes.filter((note) => !lost.some(({ id }) => note.startsWith(id + NOT_ASKED)));
-  return headlineOf(status, others.length) + (wereAllAsked ? '' : `, as far as ${node} knows`);
+  return wereAllAsked ? '' : `, as far as ${node} knows`;
 };
 
 const summaryOf = ({ nodes }: Status): string => {

@@ -46,6 +46,8 @@ export type StorySummary = {
   readonly cause: string;
   readonly node: string;
   readonly machine: string;
+  /** What the client asked for, if the name of the machine does not say it. */
+  readonly command?: string;
   readonly request: number;
   readonly key: string;
   readonly bornAtMs: number;
@@ -155,6 +157,8 @@ export type Verdict = {
   readonly headline: string;
   /** What needs doing, in sentences. Commands stand between backticks. */
   readonly findings: readonly string[];
+  /** Whether enough nodes are reachable, and have disk space, for writes with the default W. */
+  readonly acceptsWrites: boolean;
 };
 
 export type RingPicture = {

@@ -1,4 +1,5 @@
 /** Adds up what each node reports of other sites, for `coterie status` and the page. */
+import { ageText } from '../../core/base/age-text.ts';
 import type { SiteLinkReport, SiteStatus, Status } from '../../node/runtime/telemetry/status.ts';
 
 export type NodeLinks = Pick<Status, 'node' | 'siteLinks'>;
@@ -31,6 +32,25 @@ export type AllSiteFigures = {
 const FAR_BEHIND_MS = 300_000;
 
 export const isFarBehind = ({ behindMs = 0 }: SitePair): boolean => behindMs > FAR_BEHIND_MS;
+
+export const siteNotes = (
+  status: Status,
+  { sites, replication }: AllSiteFigures,
+): readonly string[] => {
+  const unreached = sites
+    .filter(({ up }) => up === 0)
+    .map(
+      ({ name }) =>
+        `${status.node} reaches no node of the site ${name}: writes follow when it is back; until then reaping waits, and scope 'all' fails`,
+    );
+  const behind = replication
+    .filter(isFarBehind)
+    .map(
+      ({ from, to, behindMs }) =>
+        `the site ${to} is up to ${ageText(behindMs)} behind ${from}: if ${from} is destroyed, its writes of that time may be lost`,
+    );
+  return [...unreached, ...behind];
+};
 
 /** The sites and nodes are those of `status`. */
 export const siteFigures = (status: Status, reports: readonly NodeLinks[]): AllSiteFigures => {

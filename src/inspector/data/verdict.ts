@@ -1,81 +1,105 @@
-/** Whether the cluster needs attention, judged from what its nodes report. */
-import { ageText } from '../../core/base/age-text.ts';
-import { bytesText } from '../../core/base/bytes-text.ts';
-import type { Status } from '../../node/runtime/telemetry/status.ts';
-import type { Gauges, Verdict } from './records.ts';
-import { isFarBehind, siteFigures } from './site-figures.ts';
+/** Judges whether the cluster needs attention, for both `coterie status` and the inspector. */
+import { counted } from '../../core/base/counted.ts';
+import type { NodeStatus, Status } from '../../node/runtime/telemetry/status.ts';
+import { cutLinkNotes, isAboutCredentials, refusalBetween } from './cut-links.ts';
+import type { Verdict } from './records.ts';
+import { siteFigures, siteNotes } from './site-figures.ts';
 
-/** The rules in `src/ops/alerts.yaml` have the same limits. */
-const FREE_BYTES_MIN = 2 * 2 ** 30;
-const HINT_AGE_MS_MAX = 1_800_000;
+/** In a note, this follows the id of a node that did not answer the command. */
+export const NOT_ASKED = ' could not be asked: ';
 
-/** `status` is that of the serving node. `reports` are the recent ones, its own included. */
-export const verdictOf = (status: Status, reports: readonly Gauges[]): Verdict => {
-  const nodes = membersIn(status);
-  const statuses = reports.map((report) => report.status);
-  const up = new Set<string>(
-    nodes.filter(({ health }) => health === 'healthy').map(({ id }) => id),
-  );
-  const lost = nodes
-    .filter(({ id }) => !up.has(id))
-    .map(({ id, health }) =>
-      health === 'down'
-        ? `${id} is down for ${status.node}: start it, or check the network between them`
-        : `${id} has stopped answering ${status.node}: check its process, its load and the network`,
-    );
-  // A node of an older release reports no links to other sites.
-  const linked = statuses.filter(({ siteLinks }) => siteLinks !== undefined);
-  const behind = siteFigures(status, linked)
-    .replication.filter(isFarBehind)
-    .map(
-      ({ from, to, behindMs }) =>
-        `the site ${to} is ${ageText(behindMs)} behind ${from}: check the link between them`,
-    );
-  const all = [...lost, ...behind, ...reports.flatMap((each) => findingsIn(each, up))];
+/**
+ * `asked` is the status of the node that the user addressed, and `others` are current ones of any
+ * nodes. `found` are the caller's own notes.
+ *
+ * Findings come with causes first: credentials, lost nodes and links, and then the rest.
+ */
+export const verdictOf = (
+  asked: Status,
+  others: readonly Status[] = [],
+  found: readonly string[] = [],
+): Verdict => {
+  const views = [asked, ...others.filter(({ node }) => node !== asked.node)];
+  const status = bestConnected(views);
+  const members = membersIn(status);
+  const lost = members.filter(({ health }) => health !== 'healthy');
+  const refused = lost.filter(({ id }) => refusalBetween(status.node, id, views) === 'secret');
+  const notes = [...views.flatMap((view) => notesBesides(refused, view)), ...found];
+  const all = [
+    ...refused.map(
+      ({ id }) =>
+        `${id} runs, but ${id} and ${status.node} refuse each other: give all nodes the same cluster secret, and certificates of one CA`,
+    ),
+    ...notes.filter(isAboutCredentials),
+    ...lost.flatMap(
+      (node) =>
+        notes.find((note) => note.startsWith(node.id + NOT_ASKED)) ?? lossOf(node, status, views),
+    ),
+    ...cutLinkNotes(views),
+    ...siteFindings(status, views),
+    ...notes,
+  ];
   const reaping = all.find(isAboutReaping);
   const findings = [...new Set(all)].filter((each) => !isAboutReaping(each) || each === reaping);
-  return { headline: headlineOf(status, findings.length - lost.length), findings };
-};
-
-/** Each member that is not healthy is one thing to look at, besides the `others`. */
-export const headlineOf = (status: Status, others: number): string => {
-  const members = membersIn(status);
-  const up = members.filter(({ health }) => health === 'healthy').length;
-  const things = members.length - up + others;
-  const advice =
-    things === 0 ? 'nothing to do' : `${things} ${things === 1 ? 'thing' : 'things'} to look at`;
-  const aside = (status.aside ?? []).map(({ node, cause }) => `${node} is aside (${cause})`);
-  return [`${up} of ${members.length} up`, ...aside, advice].join(', ');
+  const acceptsWrites = hasWriteQuorum(status, views);
+  const headline = [
+    `${members.length - lost.length} of ${members.length} up`,
+    ...(refused.length > 0 || status.shutOut ? ['credentials do not match'] : []),
+    ...(acceptsWrites ? [] : [`${status.node} accepts no writes`]),
+    ...(status.aside ?? []).map(({ node, cause }) => `${node} is aside (${cause})`),
+    findings.length === 0 ? 'nothing to do' : `${counted(findings.length, 'thing')} to look at`,
+  ].join(', ');
+  return { headline, findings, acceptsWrites };
 };
 
 const membersIn = ({ nodes }: Status): Status['nodes'] =>
   nodes.filter(({ state }) => state !== 'removed' && state !== 'left');
 
+/** An isolated node finds all others down, so the view of its site that reaches most nodes counts. */
+const bestConnected = (views: readonly Status[]): Status => {
+  const running = new Set(views.map(({ node }) => node));
+  const reach = ({ nodes }: Status): number =>
+    nodes.filter(({ id, health }) => health === 'healthy' && running.has(id)).length;
+  return views.reduce((best, view) =>
+    view.site === best.site && reach(view) > reach(best) ? view : best,
+  );
+};
+
+/** Leaves out the notes that only repeat that these nodes are refused, or that follow from it. */
+const notesBesides = (
+  refused: readonly NodeStatus[],
+  { node, notes }: Status,
+): readonly string[] =>
+  refused.some(({ id }) => id === node)
+    ? notes.filter((note) => /^the (certificate|disk) of /.test(note))
+    : notes.filter((note) => !refused.some(({ address }) => note.startsWith(`${address} and `)));
+
+/** It is empty if a finding about credentials or a link explains the loss. */
+const lossOf = ({ id, health }: NodeStatus, status: Status, views: readonly Status[]): string[] => {
+  if (status.shutOut || refusalBetween(status.node, id, views) !== undefined) return [];
+  if (health !== 'down')
+    return [
+      `${id} has stopped answering ${status.node}: check its process, its load and the network`,
+    ];
+  if (views.some(({ node }) => node === id)) return [];
+  return [`${id} is down for ${status.node}: start it, or check the network between them`];
+};
+
+const siteFindings = (status: Status, views: readonly Status[]): readonly string[] => {
+  // A status with the figures of its sites has their notes already. The first release has no sites.
+  if ('replication' in status || (status.sites?.length ?? 0) < 2) return [];
+  const linked = views.filter(({ siteLinks }) => siteLinks !== undefined);
+  return siteNotes(status, siteFigures(status, linked));
+};
+
 /** Each node words this note with its own figures. */
 const isAboutReaping = (finding: string): boolean => finding.startsWith('reaping waits');
 
-const findingsIn = (
-  { status, usage, hintsByTarget }: Gauges,
-  up: ReadonlySet<string>,
-): readonly string[] => {
-  const { node, nodes, notes } = status;
-  const { freeBytes = Infinity, limitedBy = 'disk' } = usage ?? {};
-  return [
-    ...nodes
-      .filter(({ id, health }) => health !== 'healthy' && up.has(id))
-      .map(
-        ({ id }) =>
-          `the link between ${[node, id].toSorted().join(' and ')} fails: check the network`,
-      ),
-    ...hintsByTarget
-      .filter(({ target, oldestMs }) => oldestMs > HINT_AGE_MS_MAX && up.has(target))
-      .map(
-        ({ target }) =>
-          `${target} has yet to take writes that are over ${ageText(HINT_AGE_MS_MAX)} old: check its disk`,
-      ),
-    ...(freeBytes < FREE_BYTES_MIN
-      ? [`the ${limitedBy} of ${node} has ${bytesText(freeBytes)} free: make room, or add a node`]
-      : []),
-    ...notes,
-  ];
+/** Any reachable node of the site with free disk space counts towards the default W. */
+const hasWriteQuorum = (status: Status, views: readonly Status[]): boolean => {
+  if (status.quorums === undefined) return true;
+  const full = new Set(views.flatMap(({ node, diskFull }) => (diskFull === true ? node : [])));
+  const members = membersIn(status).filter(({ site }) => site === status.site);
+  const writable = members.filter(({ id, health }) => health !== 'down' && !full.has(id));
+  return writable.length >= Math.min(status.quorums.w, status.n, members.length);
 };

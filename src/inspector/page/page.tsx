@@ -15,6 +15,7 @@ import { Requests } from './requests.tsx';
 import { selectStory } from './story.tsx';
 import { Ring } from './ring.tsx';
 import { Faults } from './faults.tsx';
+import { Figures } from './figures.tsx';
 import { Timeline } from './timeline.tsx';
 import { TokenForm } from './token.tsx';
 import { TourCard, closeTour, openTour, tour } from './tour.tsx';
@@ -39,7 +40,7 @@ import {
 } from './store.ts';
 
 const RATES = [
-  [1, 'record all'],
+  [1, 'all requests'],
   [10, '1 in 10'],
   [100, '1 in 100'],
   [0, 'only slow, failed or siblings'],
@@ -60,7 +61,8 @@ const Page = () => {
       <TokenForm />
       <Timeline />
       <main data-view={view.value}>
-        {view.value === 'ring' || view.value === 'health' ? <Verdict /> : null}
+        <Verdict />
+        {view.value === 'ring' ? <Figures /> : null}
         {view.value === 'ring' ? <Ring /> : null}
         {view.value === 'requests' ? <Requests /> : null}
         {view.value === 'actors' ? <Actors /> : null}
@@ -104,15 +106,18 @@ const Bar = () => (
           tour
         </button>
       ) : null}
-      <select
-        aria-label="which requests are recorded"
-        value={String(sampleEvery.value)}
-        onChange={(event) => chooseSample(Number(event.currentTarget.value))}
-      >
-        {RATES.map(([every, label]) => (
-          <option value={String(every)}>{label}</option>
-        ))}
-      </select>
+      <label class="sampling" title="which requests are recorded">
+        <span class="muted">record</span>
+        <select
+          aria-label="which requests are recorded"
+          value={String(sampleEvery.value)}
+          onChange={(event) => chooseSample(Number(event.currentTarget.value))}
+        >
+          {RATES.map(([every, label]) => (
+            <option value={String(every)}>{label}</option>
+          ))}
+        </select>
+      </label>
       <label
         class="button"
         title="a file of coterie simulate --inspect, or of the log's JSON button"

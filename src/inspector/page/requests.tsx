@@ -1,5 +1,6 @@
 /** The live list of requests, and beside it the open one. */
 import { signal } from '@preact/signals';
+import { commandIn } from '../data/facts.ts';
 import type { InspectionRecord } from '../data/records.ts';
 import { nested } from '../data/story-rows.ts';
 import type { StoryRow } from '../data/story-rows.ts';
@@ -142,16 +143,12 @@ const rowView = ({ cause, summary, records, startMs }: StoryRow): RowView => {
   const births = records.filter(isBirth);
   const born = births.find(({ what }) => what !== 'forward') ?? births[0];
   const reply = records.find(({ type, what }) => type === 'did' && what === 'reply');
-  const value = String(born?.facts?.['value'] ?? '');
-  const command = born?.facts?.['command'];
-  const commands = born?.facts?.['commands'] as readonly string[] | undefined;
-  const machine = commands?.join(' ') ?? summary?.machine ?? born?.what ?? '?';
+  const { command = summary?.command } = commandIn(born?.facts);
   const node = summary?.node ?? born?.node ?? cause.split('.')[0]!;
   return {
     cause,
     startMs,
-    operation:
-      command !== undefined ? `strong ${command}` : value === 'tombstone' ? 'delete' : machine,
+    operation: command ?? summary?.machine ?? born?.what ?? '?',
     key: summary?.key ?? String(born?.facts?.['key'] ?? ''),
     node,
     replyMs: summary?.replyMs ?? (reply === undefined ? undefined : reply.atMs - startMs),

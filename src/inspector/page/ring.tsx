@@ -85,7 +85,11 @@ const HotKeys = () => {
   }
   const hot = [...sums.values()].sort((a, b) => b.count - a.count).slice(0, 8);
   return (
-    <Panel name="hot" title="Hot keys">
+    <Panel
+      name="hot"
+      title="Hot keys"
+      aside={<span class="muted">requests in the last 1–2 min</span>}
+    >
       {isGuest.value ? (
         <KeysHidden />
       ) : hot.length === 0 ? (

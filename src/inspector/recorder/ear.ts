@@ -4,6 +4,7 @@ import { liveSiblings } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type { RequestId } from '../../wire/peer-messages.ts';
 import type { Recorder } from './recorder.ts';
+import { commandIn } from '../data/facts.ts';
 import type { StorySummary } from '../data/records.ts';
 import { withoutValues } from '../data/story.ts';
 import type { KeptEvent, Story } from '../data/story.ts';
@@ -115,12 +116,14 @@ export class Ear implements CoordinatorWatch {
 
   #summary(why: StorySummary['why'], how: string): StorySummary {
     const outcome = this.#reply === undefined ? how : String(replyFacts(this.#reply)['outcome']);
+    const { key, facts } = inputFacts(this.#given);
     return {
       cause: this.#cause ?? this.#recorder.causeOf(this.#request),
       node: this.#recorder.self,
       machine: this.#machine,
       request: this.#request,
-      key: inputFacts(this.#given).key,
+      key,
+      ...commandIn(facts),
       bornAtMs: this.#recorder.wallMs(this.#bornAtMs),
       ...(this.#replyMs === undefined ? {} : { replyMs: this.#replyMs }),
       outcome,

@@ -33,7 +33,7 @@ import type {
 } from '../data/records.ts';
 import { replay } from './replay.ts';
 import type { Story } from '../data/story.ts';
-import { replyFacts } from './translate.ts';
+import { refusedFacts, replyFacts } from './translate.ts';
 import type { Happening } from './translate.ts';
 
 export type RecorderLimits = {
@@ -259,7 +259,7 @@ export class Recorder implements Watch {
   }
 
   /** Told to viewers and not kept: there is nothing to replay. */
-  refused(machine: string, key: Key, reply: object): void {
+  refused(machine: string, key: Key, reply: object, asked: object = {}): void {
     if (!this.isWatched || !this.#hasRoom(this.#refusalRate, this.#cause !== undefined)) return;
     const request = this.nextNumber();
     const cause = this.#cause ?? `${this.#self}.refused${request}`;
@@ -267,7 +267,7 @@ export class Recorder implements Watch {
     const tell = (happening: Happening): void =>
       this.tell(`${machine} ${request}`, { ...happening, cause });
     const [bornAtMs, shown] = [this.nowMs(), showKey(key)];
-    tell({ type: 'born', what: machine, facts: { key: shown } });
+    tell({ type: 'born', what: machine, facts: { key: shown, ...refusedFacts(asked) } });
     tell({ type: 'did', what: 'reply', facts });
     tell({ type: 'ended', what: 'refused' });
     const story = { cause, node: this.#self, machine, request, key: shown, bornAtMs, replyMs: 0 };

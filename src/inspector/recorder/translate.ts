@@ -236,9 +236,17 @@ const callParts = (name: string, given: readonly unknown[]): CallParts => {
   }
 };
 
+type Asked = { readonly commands?: readonly { readonly name: string }[]; readonly value?: unknown };
+
+/** The facts that name a request which was refused before it had a coordinator. */
+export const refusedFacts = ({ commands, value }: Asked): Facts => ({
+  ...(commands !== undefined && { commands: namesOf(commands) }),
+  ...(value === 'tombstone' && { value }),
+});
+
 /** The key of a coordinator's input (of a scan: its partition), and what it was asked for. */
 export const inputFacts = (input: unknown): { readonly key: string; readonly facts: Facts } => {
-  const { key, partition, put, operation, batchOf, tally, coordinators, routes } = input as {
+  const { key, partition, put, operation, asked, batchOf, tally, coordinators, routes } = input as {
     readonly key?: Key;
     /** Of a scan, which has no key. */
     readonly partition?: number;
@@ -246,12 +254,14 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
       readonly key: Key;
       readonly value?: Uint8Array | string;
     };
-    readonly operation?: { readonly commands: readonly { readonly name: string }[] };
+    readonly operation?: Asked;
+    readonly asked?: { readonly command?: Asked };
     readonly batchOf?: number;
     readonly tally?: Record<string, unknown>;
     readonly coordinators?: readonly string[];
     readonly routes?: readonly { readonly site: string }[];
   };
+  const { commands } = operation ?? asked?.command ?? {};
   const one = put?.key ?? key;
   const shown = one === undefined ? `partition ${partition}` : showKey(one) || '(next epoch)';
   const slots = tally?.['slots'] as readonly { readonly owner: string }[] | undefined;
@@ -261,7 +271,7 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
     facts: {
       key: shown,
       ...(put?.value === undefined ? {} : { value: valueText(put.value) }),
-      ...(operation === undefined ? {} : { commands: namesOf(operation.commands) }),
+      ...(commands === undefined ? {} : { commands: namesOf(commands) }),
       ...(batchOf === undefined ? {} : { batchOf }),
       ...(slots === undefined ? {} : { owners: slots.map(({ owner }) => owner) }),
       ...(candidates === undefined ? {} : { candidates }),

@@ -40,6 +40,7 @@ export type DiskFaults = {
   isPoolBusy?: boolean;
   /** A commit of more bytes than this fails: the disk is full. */
   freeBytes: number;
+  totalBytes?: number;
   /** The next commit fails, and every later one of the same life. */
   failing: boolean;
 };
@@ -150,6 +151,7 @@ export class SimDisk {
       usage: () => ({
         fileBytes: this.#grownBytes ?? this.#fileBytes(),
         freeBytes: this.faults.freeBytes,
+        totalBytes: this.faults.totalBytes,
       }),
       reusableBytes: () => this.#reusableBytes(),
       close: (done) => {

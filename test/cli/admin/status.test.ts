@@ -1,6 +1,6 @@
 /** `coterie status` of a large cluster. */
 import * as assert from 'node:assert/strict';
-import { cutLinkNotes, seenByAll } from '../../../src/cli/admin/cut-links.ts';
+import { cutLinkNotes, seenByAll } from '../../../src/inspector/data/cut-links.ts';
 import { withSites } from '../../../src/cli/admin/site-status.ts';
 import { tableOf, versionNotes } from '../../../src/cli/admin/status.ts';
 import { suite } from '../../suite.ts';

@@ -1,44 +1,54 @@
-/** The verdict with which the inspector opens. */
+/** The verdict of the inspector and of `coterie status`. */
 import * as assert from 'node:assert/strict';
 import { verdictOf } from '../../../src/inspector/data/verdict.ts';
 import { suite } from '../../suite.ts';
 
 const verdicts = suite('the verdict on a cluster');
 
-const report = (node, { down, notes = [], siteLinks = [], ...gauges } = {}) => {
+const report = (node, { down = '', siteOf = (id) => id[0], ...fields } = {}) => {
   const nodes = ['a1', 'a2', 'b1'].map((id) => ({
     id,
-    site: id[0],
-    health: id === down ? 'down' : 'healthy',
+    site: siteOf(id),
+    address: `ws://${id}`,
+    health: down.includes(id) ? 'down' : 'healthy',
   }));
-  const sites = [{ name: 'a' }, { name: 'b' }];
-  return { status: { node, nodes, notes, sites, siteLinks }, hintsByTarget: [], ...gauges };
+  const sites = [...new Set(nodes.map(({ site }) => site))].map((name) => ({ name }));
+  return {
+    node,
+    site: siteOf(node),
+    nodes,
+    sites,
+    n: 3,
+    quorums: { w: 2 },
+    notes: [],
+    siteLinks: [],
+    ...fields,
+  };
 };
+const inOneSite = (node, fields) => report(node, { siteOf: () => 'a', ...fields });
 const said = (...reports) => {
-  const { headline, findings } = verdictOf(reports[0].status, reports);
-  return [headline, ...findings.map((finding) => finding.split(':')[0])];
+  const { headline, findings } = verdictOf(reports[0], reports);
+  return [headline, ...findings.map((finding) => finding.split(': ')[0])];
 };
-const hintsByTarget = [{ target: 'b1', oldestMs: 3_600_000 }];
+const refusal = (node, peer) => `ws://${peer} and ${node} refuse each other: give all nodes`;
 
 verdicts('a healthy cluster needs nothing', () => {
   assert.deepEqual(said(report('a1'), report('a2')), ['3 of 3 up, nothing to do']);
 });
 
 verdicts('a node that is down is one finding, however many miss it', () => {
-  const reports = ['a1', 'a2'].map((id) => report(id, { down: 'b1', hintsByTarget }));
+  const reports = ['a1', 'a2'].map((id) => inOneSite(id, { down: 'b1' }));
   assert.deepEqual(said(...reports), ['2 of 3 up, 1 thing to look at', 'b1 is down for a1']);
 });
 
 verdicts('what only other nodes know is told too, each thing once', () => {
   const notes = ['4 partitions are still moving'];
-  const a2 = report('a2', { down: 'b1', notes, hintsByTarget, usage: { freeBytes: 5 } });
+  const a2 = report('a2', { notes });
   const b1 = report('b1', { down: 'a2', notes, siteLinks: [{ site: 'a', behindMs: 600_000 }] });
   assert.deepEqual(said(report('a1'), a2, b1), [
-    '3 of 3 up, 5 things to look at',
-    'the site b is 10 min behind a',
-    'the link between a2 and b1 fails',
-    'b1 has yet to take writes that are over 30 min old',
-    'the disk of a2 has 5 B free',
+    '3 of 3 up, 3 things to look at',
+    'the link between a2 and b1 is down, though both run',
+    'the site b is up to 10 min behind a',
     ...notes,
   ]);
 });
@@ -46,6 +56,36 @@ verdicts('what only other nodes know is told too, each thing once', () => {
 verdicts('that reaping waits is told once, though each node has its own figures', () => {
   const reports = ['a1', 'a2'].map((id) => report(id, { notes: [`reaping waits on ${id}`] }));
   assert.deepEqual(said(...reports).slice(1), ['reaping waits on a1']);
+});
+
+verdicts('a wrong secret is one finding and comes first, whichever nodes are asked', () => {
+  const [a1, a2] = ['a1', 'a2'].map((id) =>
+    inOneSite(id, { down: 'b1', notes: ['reaping waits', refusal(id, 'b1')] }),
+  );
+  const b1 = inOneSite('b1', { down: 'a1 a2', shutOut: true, notes: [refusal('b1', 'seed')] });
+  for (const reports of [[a1], [a1, a2], [a1, a2, b1], [b1, a1, a2]]) {
+    assert.deepEqual(said(...reports), [
+      '2 of 3 up, credentials do not match, 2 things to look at',
+      'b1 runs, but b1 and a1 refuse each other',
+      'reaping waits',
+    ]);
+  }
+  assert.deepEqual(said(b1), [
+    '1 of 3 up, credentials do not match, b1 accepts no writes, 1 thing to look at',
+    'ws://seed and b1 refuse each other',
+  ]);
+});
+
+verdicts('writes need W nodes of the site that are reachable and not full', () => {
+  const accepted = [
+    inOneSite('a1', { down: 'a2' }),
+    inOneSite('a1', { down: 'a2 b1' }),
+    inOneSite('a1', { down: 'a2 b1', quorums: { w: 1 } }),
+    inOneSite('a1', { down: 'a2', diskFull: true }),
+    report('a1', { down: 'a2' }),
+    report('b1', { down: 'a1 a2' }),
+  ].map((status) => verdictOf(status).acceptsWrites);
+  assert.deepEqual(accepted, [true, false, true, false, false, true]);
 });
 
 verdicts.run();

@@ -35,6 +35,27 @@ recorders('requests that fail one by one are all remembered', () => {
   assert.equal(recorder.stories().length, 10 * STORIES_PER_SECOND);
 });
 
+recorders('a failed request names its command, though it was not sampled or never began', () => {
+  const { recorder } = setup();
+  const [key, failure] = [keyOfText('k'), { type: 'failed', code: 'TIMEOUT' }];
+  const operation = { commands: [{ name: 'incrby' }] };
+  for (const [at, input] of [
+    { operation },
+    { readers: [], asked: { command: { type: 'operate', ...operation } } },
+  ].entries()) {
+    const ear = recorder.born(at, 'operation', { key, ports: {}, ...input });
+    ear.replied(failure);
+    ear.ended('done');
+  }
+  assert.deepEqual(
+    recorder.stories().map(({ command }) => command),
+    ['incrby', 'strong incrby'],
+  );
+  recorder.subscribe({ record: () => undefined, story: () => undefined });
+  recorder.refused('put', key, failure, operation);
+  assert.deepEqual(recorder.backlog()[0].facts, { key: 'k', commands: ['incrby'] });
+});
+
 recorders('a range is remembered unless its page is large', () => {
   const { recorder } = setup();
   for (const length of [100, 1000]) {

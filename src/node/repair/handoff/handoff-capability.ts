@@ -1,4 +1,5 @@
 /** Hinted handoff: delivers the writes that a node missed once it is back (paper § 4.6). */
+import { ageText } from '../../../core/base/age-text.ts';
 import type { DeskParts } from '../../requests/background/desk-parts.ts';
 import type { Capability, NodeBasics } from '../../runtime/capability/capability.ts';
 import type { PeerClocks } from '../../cluster/peers/peer-clocks.ts';
@@ -15,6 +16,9 @@ type Dependencies = DeskParts &
     readonly stopping?: 'at-once' | 'hand-over' | undefined;
   };
 
+/** The rule in `src/ops/alerts.yaml` has the same limit. */
+const OLD_HINT_MS = 1_800_000;
+
 export const handoff = (dependencies: Dependencies): Capability => {
   const { behind, config, clock, clocks, ring, store, tell, state, stopping } = dependencies;
   const service = new HandoffService({ ...dependencies, tell: (event) => tell('handoff', event) });
@@ -27,6 +31,15 @@ export const handoff = (dependencies: Dependencies): Capability => {
       if (stopping !== 'hand-over') return done();
       handHintsOver({ clock, store, ring, hurry, isAwaited: () => state() === 'draining' }, done);
     },
+    notes: () =>
+      store.hints
+        .gauges(clocks.nowMs())
+        .map(
+          ({ target, oldestMs }) =>
+            oldestMs > OLD_HINT_MS &&
+            ring.healthOf(target) === 'healthy' &&
+            `${target} has yet to take writes that are over ${ageText(OLD_HINT_MS)} old: check its disk`,
+        ),
     metrics: () => {
       const hints = store.hints.gauges(clocks.nowMs());
       return [

@@ -5,6 +5,7 @@ import { handling } from '../../runtime/capability/capability.ts';
 import type { Capability, NodeBasics } from '../../runtime/capability/capability.ts';
 import { roleOn } from '../../runtime/capability/client-requests.ts';
 import { one, total } from '../../runtime/telemetry/metric-kinds.ts';
+import { OverloadReport } from '../../runtime/telemetry/overload-report.ts';
 import type { CoordinatorPorts } from './coordinator-ports.ts';
 import type { ReadRepairs } from './read-repairs.ts';
 import { recordRequests } from './record-requests.ts';
@@ -14,7 +15,7 @@ import { Scans, featureOfScan } from './scans.ts';
 import type { ScansParts } from './scans.ts';
 import type { WaitingLine } from './waiting-line.ts';
 
-type Dependencies = Pick<NodeBasics, 'state' | 'takesPart'> &
+type Dependencies = Pick<NodeBasics, 'state' | 'takesPart' | 'clock' | 'trace' | 'meters'> &
   RecordRequestsDependencies &
   Omit<ScansParts, 'readingModeOf'> & {
     readonly coordinators: CoordinatorPorts;
@@ -27,6 +28,7 @@ export const coordinator = (dependencies: Dependencies): Capability => {
   const { state, takesPart, ring, router, nursery, coordinators, readRepairs, ranges, stalls } =
     dependencies;
   const scans = new Scans({ ...dependencies, readingModeOf: (key) => router.readingModeOf(key) });
+  const overload = new OverloadReport(dependencies);
   return {
     requests: {
       ...recordRequests(dependencies),
@@ -58,7 +60,9 @@ export const coordinator = (dependencies: Dependencies): Capability => {
     on: {
       peerLost: (node) => nursery.deliverToAll({ type: 'replica.lost', node }),
       stopping: () => dependencies.line.releaseAll(),
+      housekeeping: () => overload.sample(dependencies.meters.overloaded, dependencies.line.size),
     },
+    notes: () => [overload.note()],
     status: () => ({ coordinators: nursery.alive, readRepairs: readRepairs.report() }),
     metrics: () => {
       const { sent, skipped } = readRepairs.report();

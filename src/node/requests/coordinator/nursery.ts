@@ -187,8 +187,8 @@ export class Nursery {
   }
 
   /** A request on `key` was answered `reply` without a coordinator. */
-  refused(machine: 'get' | 'put', key: Key, reply: FailedReply): void {
-    this.#watch?.refused(machine, key, reply);
+  refused(machine: 'get' | 'put', key: Key, reply: FailedReply, asked?: object): void {
+    this.#watch?.refused(machine, key, reply, asked);
   }
 
   /** What the coordinator of `request` was started with, while it is alive. */

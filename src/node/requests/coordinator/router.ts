@@ -162,7 +162,7 @@ export class Router {
   put(put: ClientPut, deadline: Deadline, reply: HearPut): void {
     // First of all: a node that refuses many requests has no time to look at each.
     const overload = this.overload(put.key);
-    if (overload !== undefined) return this.#refuse('put', put.key, overload, reply);
+    if (overload !== undefined) return this.#refuse('put', put, overload, reply);
     this.#route(put, deadline, defaultsOf(this.#parts.prefixDefaults, put.key), 'client', reply);
   }
 
@@ -172,7 +172,7 @@ export class Router {
    */
   forwarded(put: PutCommand, deadline: Deadline, reply: HearPut): void {
     const overload = this.overload(put.key);
-    if (overload !== undefined) return this.#refuse('put', put.key, overload, reply);
+    if (overload !== undefined) return this.#refuse('put', put, overload, reply);
     const { ttlMs: _, ...defaults } = defaultsOf(this.#parts.prefixDefaults, put.key);
     this.#route(put, deadline, defaults, 'node', reply);
   }
@@ -243,11 +243,11 @@ export class Router {
   /** Tells the inspector as well, which otherwise only hears of requests that have a coordinator. */
   #refuse(
     machine: 'get' | 'put',
-    key: Key,
+    asked: { readonly key: Key },
     refusal: FailedReply,
     reply: (reply: FailedReply) => void,
   ): void {
-    this.#parts.nursery.refused(machine, key, refusal);
+    this.#parts.nursery.refused(machine, asked.key, refusal, asked);
     reply(refusal);
   }
 
@@ -287,14 +287,14 @@ export class Router {
       quorumRefusal({ w, dw }, owners.length, put.strict) ??
       reachRefusal(owners, reachable, Math.max(w, dw)) ??
       sites.refusalOf(put);
-    if (refusal !== undefined) return this.#refuse('put', put.key, refusal, reply);
+    if (refusal !== undefined) return this.#refuse('put', put, refusal, reply);
 
     // A node that takes no writes now, its disk being full, say, leaves them to the others.
     const full = store.refusalOf(put.value === 'tombstone' ? 'delete' : 'put');
     if (full !== undefined) {
       const others = reachable.filter((node) => node !== self).length;
       if (from === 'node' || others < Math.max(w, dw))
-        return this.#refuse('put', put.key, failed(full.code, full.message), reply);
+        return this.#refuse('put', put, failed(full.code, full.message), reply);
     }
     const mayForward = from === 'client' && (full !== undefined || !owners.includes(self));
     const others = full === undefined || put.strict ? 'owners' : 'anyone';
@@ -326,7 +326,7 @@ export class Router {
         release?.();
         reply(answer);
       };
-      if (refusal !== undefined) this.#refuse('put', put.key, refusal, hear);
+      if (refusal !== undefined) this.#refuse('put', put, refusal, hear);
       else this.#beginLoaded(put, hear);
     });
   }
@@ -342,7 +342,7 @@ export class Router {
     this.#getAlone(lookOf(put), lookDeadlineOf(put), (answer) => {
       if (answer.type === 'failed' && put.onlyIf !== undefined) reply(answer);
       // The nursery may have filled up meanwhile; nothing is written yet.
-      else if (nursery.isFull) this.#refuse('put', put.key, overloaded(nursery.alive), reply);
+      else if (nursery.isFull) this.#refuse('put', put, overloaded(nursery.alive), reply);
       else this.#coordinate(put, knownFrom(answer), reply);
     });
   }
@@ -453,7 +453,7 @@ export class Router {
 
   get(get: GetCommand, deadline: Deadline, reply: HearGet): void {
     const overload = this.#refusal();
-    if (overload !== undefined) return this.#refuse('get', get.key, overload, reply);
+    if (overload !== undefined) return this.#refuse('get', get, overload, reply);
     const isBatched = get.scope !== 'all' && this.#isHot(get.key);
     if (isBatched) this.#batches.get(get, deadline, this.#counted('read', get.key, reply));
     else this.#read(get, deadline, reply);
@@ -461,7 +461,7 @@ export class Router {
 
   #getAlone(get: GetCommand, deadline: Deadline, reply: HearGet): void {
     const overload = this.overload(get.key);
-    if (overload !== undefined) return this.#refuse('get', get.key, overload, reply);
+    if (overload !== undefined) return this.#refuse('get', get, overload, reply);
     this.#read(get, deadline, reply, undefined, this.#writes);
   }
 
@@ -489,7 +489,7 @@ export class Router {
       quorumRefusal({ r }, n, false) ??
       (degradable === undefined ? tooFew : undefined) ??
       sites.refusalOf(get);
-    if (refusal !== undefined) return this.#refuse('get', get.key, refusal, reply);
+    if (refusal !== undefined) return this.#refuse('get', get, refusal, reply);
     const hear =
       tooFew === undefined
         ? sites.afterGet(get, deadline, reply)

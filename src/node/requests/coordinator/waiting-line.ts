@@ -283,8 +283,13 @@ export class WaitingLine {
     }
   }
 
-  #refuse({ type, key }: Throttled, answer: Answer, refusal: FailedReply): void {
-    this.#dependencies.nursery.refused(type === 'get' ? 'get' : 'put', key, refusal);
+  #refuse(request: Throttled, answer: Answer, refusal: FailedReply): void {
+    this.#dependencies.nursery.refused(
+      request.type === 'get' ? 'get' : 'put',
+      request.key,
+      refusal,
+      request,
+    );
     answer(refusal);
   }
 }

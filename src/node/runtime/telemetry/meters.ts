@@ -33,6 +33,8 @@ type Series = { readonly labels: Labels; readonly buckets: Buckets };
 export type Nonsense = 'incarnation' | 'register' | 'tree';
 
 export class Meters {
+  /** Counts OVERLOADED answers, except those for a client's own limits, which an idle node gives too. */
+  overloaded = 0;
   readonly #durations = new Map<string, Map<string, Series>>();
   readonly #written = new Buckets(BYTES);
   readonly #read = new Buckets(BYTES);
@@ -59,6 +61,8 @@ export class Meters {
   }
 
   answered(request: HandledRequest, reply: HandledReply): void {
+    if (reply.type === 'failed' && reply.code === 'OVERLOADED' && request.type !== 'admin')
+      this.overloaded += 1;
     if (reply.type === 'operated' && request.type === 'operate') {
       for (let at = 0; at < request.commands.length; at++)
         this.#ran(request.commands[at]!, reply.results[at]);

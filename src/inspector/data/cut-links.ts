@@ -1,5 +1,5 @@
 /** Compares what the nodes think of each other: only its two ends know that a link is cut. */
-import type { NodeStatus, Status } from '../../index.ts';
+import type { NodeStatus, Status } from '../../node/runtime/telemetry/status.ts';
 
 export type NodeSeenByAll = NodeStatus & {
   /** The nodes that answered, and do not find this one healthy. */
@@ -16,19 +16,40 @@ export const seenByAll = (status: Status, views: readonly Status[]): readonly No
     return { ...node, health: isDisputed ? 'suspect' : node.health, notHealthyFor };
   });
 
+/** Nodes of every release report a failed proof of the secret only in a note with these words. */
+const UNPROVED = ' refuse each other: ';
+
+export const isAboutCredentials = (note: string): boolean =>
+  note.includes(UNPROVED) || /^(TLS refuses|the certificate of) /.test(note);
+
+const refusalAt = (view: Status | undefined, peer: string): 'TLS' | 'secret' | undefined => {
+  if (view?.tlsRefusals?.some(({ node }) => node === peer)) return 'TLS';
+  const isOfPeer = (note: string): boolean =>
+    note.includes(UNPROVED) &&
+    view!.nodes.some(({ id, address }) => id === peer && note.startsWith(`${address} and `));
+  return view?.notes.some(isOfPeer) ? 'secret' : undefined;
+};
+
+/** Returns which credentials keep two nodes from linking, if any do. */
+export const refusalBetween = (
+  a: string,
+  b: string,
+  views: readonly Status[],
+): 'TLS' | 'secret' | undefined => {
+  const [ofA, ofB] = [a, b].map((id) => views.find(({ node }) => node === id));
+  const isShutOut = ofA && ofB && (ofA.shutOut || ofB.shutOut);
+  return refusalAt(ofA, b) ?? refusalAt(ofB, a) ?? (isShutOut ? 'secret' : undefined);
+};
+
 /** A split of a large cluster cuts thousands of links. */
 const LINK_NOTES_MAX = 20;
 
 /**
  * A note for each pair of nodes that both answered, and of which one finds the other down. If it
- * finds a whole site down, the note is about the two sites. Nodes report a refusal by TLS themselves.
+ * finds a whole site down, the note is about the two sites. Refused credentials are no cut.
  */
 export const cutLinkNotes = (views: readonly Status[]): readonly string[] => {
   const running = new Set(views.map(({ node }) => node));
-  const refuses = (from: string, to: string): boolean =>
-    views.some(
-      ({ node, tlsRefusals = [] }) => node === from && tlsRefusals.some((each) => each.node === to),
-    );
   const pairs = views.flatMap(({ node, site: own, nodes }) => {
     const reached = new Set(
       nodes.filter(({ health }) => health !== 'down').map(({ site }) => site),
@@ -37,7 +58,7 @@ export const cutLinkNotes = (views: readonly Status[]): readonly string[] => {
       .filter(
         ({ id, health, state }) => running.has(id) && health === 'down' && state !== 'removed',
       )
-      .filter(({ id }) => !refuses(node, id) && !refuses(id, node))
+      .filter(({ id }) => refusalBetween(node, id, views) === undefined)
       .map(({ id, site }) =>
         reached.has(site)
           ? [node, id].sort().join(' and ')
