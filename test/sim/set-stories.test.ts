@@ -236,6 +236,28 @@ for (const [which, delaysMs] of [
   });
 }
 
+stories('large sets at a silent node are hedged a few at a time, and all succeed', () =>
+  simulated(async ({ world, after }) => {
+    let [open, most] = [0, 0];
+    const request = (build, ended) => {
+      if (build().attempt > 1) {
+        most = Math.max(most, ++open);
+        void after(50).then(() => {
+          open -= 1;
+          return ended({ type: 'replied', reply: { type: 'operated', results: [null] } });
+        });
+      }
+      return { cancel() {}, asked: () => 'n1' };
+    };
+    const parts = { clock: new LifeClock(world.clock), random: world.random('app') };
+    const db = new Client({ request, problem() {}, close() {} }, parts);
+    await Promise.all(
+      Array.from({ length: 40 }, (_, at) => db.set(`k${at}`, new Uint8Array(2 ** 18))),
+    );
+    assert.equal(most, 4);
+  }),
+);
+
 stories('a stamp that is far ahead, too old or not of a plain SET writes nothing', () => {
   const { world, ask, run } = typed();
   const stamped = (line, aheadMs) => {

@@ -50,7 +50,10 @@ export type BuildRequest = (timeoutMs: number, attempt: number) => HandledReques
 export type Timed<Options extends OperationOptions = OperationOptions> = Options & {
   readonly deadlineMs: number;
 };
-export type RunMore = Pick<OperationPlan, 'part' | 'earlier' | 'tries' | 'isUnrepeatable' | 'key'>;
+export type RunMore = Pick<
+  OperationPlan,
+  'part' | 'earlier' | 'tries' | 'isUnrepeatable' | 'key' | 'bytes'
+>;
 
 const TIMEOUT_MS = 5000;
 /** About 3 s with doubling, jittered pauses: longer than it takes to notice a failed node. */

@@ -48,7 +48,12 @@ export const sendCommands = async (
     return { timeoutMs, ...request, ...(id && { ...id, attempt }) };
   };
   try {
-    const reply = await executor.run(build, timed, { key, isUnrepeatable: kind === 'write' });
+    const bytes = stamped ? operation.commands[0]!.args[0]!.length : 0;
+    const reply = await executor.run(build, timed, {
+      key,
+      bytes,
+      isUnrepeatable: kind === 'write',
+    });
     const { results, node, degraded } = expected(reply, 'operated');
     return { results, node, degraded };
   } finally {

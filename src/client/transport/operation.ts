@@ -52,6 +52,8 @@ export type OperationPlan = {
   readonly earlier?: CoterieError | undefined;
   /** Set for a request about one key, so that an owner of it can be asked. */
   readonly key?: Key;
+  /** The size of the value that each try of a set carries. */
+  readonly bytes?: number;
   /** Gets each answer to a request for many keys. */
   readonly part?: (part: PartReply) => void;
 };
@@ -80,6 +82,8 @@ const WORTHWHILE = 0.9;
  */
 const SILENCE = 1 / 4;
 const SILENCE_MS_MIN = 50;
+/** A burst of large values is silent because of its size, and hedging them all would double it. */
+const HEDGED_BYTES_MAX = 2 ** 20;
 /** The requests that any node answers alike. */
 const FOR_ANY_NODE: readonly string[] = [
   'get',
@@ -133,6 +137,7 @@ class Operation {
   #pause: Timer | undefined;
   #silence: Timer | undefined;
   #silenceMs = 0;
+  #hedgedBytes = 0;
   /** Tries that left this process. */
   #sent = 0;
   #failures = 0;
@@ -230,10 +235,14 @@ class Operation {
     const { clock, random, budget, events } = this.#parts;
     const silent = this.#open.flatMap(({ call }) => call?.asked?.() ?? []);
     if (silent.length === 0 || this.#open.some(({ isSent }) => !isSent)) return;
-    if (budget.spend(clock.monotonicMs()) === 'denied') {
+    const bytes = (this.#plan.bytes ?? 0) - this.#hedgedBytes;
+    const isTooMuch = bytes > 0 && budget.hedgedBytes >= HEDGED_BYTES_MAX;
+    if (isTooMuch || budget.spend(clock.monotonicMs()) === 'denied') {
       events.emit({ type: 'retry-held-back', attempt: this.#sent });
       return this.#awaitSilence(PAUSE_MS + jitteredMs(random, 3));
     }
+    this.#hedgedBytes += bytes;
+    budget.hedgedBytes += bytes;
     this.#silenceMs *= 2;
     this.#try(silent);
   }
@@ -392,7 +401,8 @@ class Operation {
 
   #stop(why?: 'unwanted'): void {
     this.#state = 'done';
-    const { clock } = this.#parts;
+    const { clock, budget } = this.#parts;
+    budget.hedgedBytes -= this.#hedgedBytes;
     if (this.#deadline !== undefined) clock.clearTimeout(this.#deadline);
     if (this.#pause !== undefined) clock.clearTimeout(this.#pause);
     this.#plan.signal?.removeEventListener('abort', this.#onAbort);

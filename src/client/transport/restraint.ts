@@ -64,6 +64,8 @@ const EARNED_PER_S = 10;
 
 /** Limits the retries of all operations of a client. */
 export class RetryBudget {
+  /** The size of the values of the open operations that have sent a hedged request. */
+  hedgedBytes = 0;
   #tokens = RESERVE;
   #atMs: number;
 
