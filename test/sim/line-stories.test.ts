@@ -77,11 +77,23 @@ stories('reads of one key wait for half of the throttle, and all else passes the
   assert.deepEqual(codesOf([...burst, ...others]), ['value', 'applied']);
 });
 
+stories('the reads and puts of one key share its half, and puts cannot shut out reads', () => {
+  for (const [puts, begun] of [
+    [20, 108],
+    [100, 64],
+  ]) {
+    const { world } = typed();
+    numbered(puts, () => send(world, 'one', putOf(world, 'hot')));
+    numbered(200, () => send(world, 'one', getOf('hot')));
+    assert.equal(queuedAt(world), 200 - begun);
+  }
+});
+
 /**
  * Floods a line from `connectionAt` with twice what its throttle admits, one request at a time.
  * Returns the requests of the flood and of `other` from the time of shedding.
  */
-const besideFlood = (connectionAt, other, everyMs) => {
+const besideFlood = (connectionAt, other, everyMs, floodedKey) => {
   const time = new WorldClock();
   const clock = new LifeClock(time);
   let isFull = true;
@@ -89,10 +101,15 @@ const besideFlood = (connectionAt, other, everyMs) => {
     clock,
     stages: new Stages(clock, { log: assert.fail }),
     turns: { meter: () => () => true },
-    router: { room: 32, isFull: () => isFull, blockingReads: () => 0 },
+    router: {
+      room: 32,
+      isFull: () => isFull,
+      blockingReads: () => 0,
+      isHot: (key) => key === keyOfText('hot'),
+    },
     nursery: { refused() {} },
   });
-  const ask = (connection) => {
+  const ask = (connection, key) => {
     const [sent, sentMs] = [{}, time.nowMs];
     const end = (code) => Object.assign(sent, { code, ms: time.nowMs - sentMs });
     const caller = { connection, isRedis: connection === 'redis' };
@@ -101,12 +118,14 @@ const besideFlood = (connectionAt, other, everyMs) => {
       end('served');
     };
     const deadline = { caller, leftMs: 5000, beginWithinMs: 5000 };
-    if (!line.takes(getOf(), ({ code }) => end(code), deadline, begin)) end('OVERLOADED');
+    if (line.takes(getOf(key), ({ code }) => end(code), deadline, begin)) return sent;
+    if (isFull) end('OVERLOADED');
+    else begin();
     return sent;
   };
   const [flood, others] = [[], []];
   for (let ms = 0; ms < 3000; ms++) {
-    flood.push(ask(connectionAt(ms)));
+    flood.push(ask(connectionAt(ms), floodedKey));
     if (ms >= 2400 && ms < 2900 && ms % everyMs === 0) others.push(ask(other));
     if (ms % 2 === 0) isFull = false;
     line.advanceSoon();
@@ -118,6 +137,10 @@ const besideFlood = (connectionAt, other, everyMs) => {
 stories('a light client is served beside a flood', () => {
   for (const connectionAt of [() => 'redis', (ms) => 1 + (ms % 3)])
     assert.deepEqual(codesOf(besideFlood(connectionAt, 'light', 70).others), ['served']);
+});
+
+stories('the clients of a hot key leave the exempt places to others', () => {
+  assert.deepEqual(codesOf(besideFlood((ms) => 1 + ms, 'light', 70, 'hot').others), ['served']);
 });
 
 stories('many small clients are shed together, and do not starve Redis commands', () => {

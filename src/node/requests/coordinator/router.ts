@@ -220,22 +220,34 @@ export class Router {
   /** Why a write of `key` cannot be taken now, if so. */
   overload(key: Key, headroom = 0): FailedReply | undefined {
     const { fingerprint } = this.#parts.ring.placeOf(key);
-    return this.#refusal(this.#writes.of(fingerprint), this.#batched.of(fingerprint), headroom);
+    const reads = Math.min(this.#reads.of(fingerprint), this.#keyQuarter);
+    return this.#refusal(
+      this.#writes.of(fingerprint) + reads,
+      this.#batched.of(fingerprint) + reads,
+      headroom,
+    );
   }
 
-  #refusal(writes = 0, batched = 0, headroom = 0): FailedReply | undefined {
+  /** A key's reads and writes share half of the throttle, and each kind leaves the other this much. */
+  get #keyQuarter(): number {
+    return Math.floor(this.#throttle.room / 4);
+  }
+
+  #refusal(alike = 0, batched = 0, headroom = 0): FailedReply | undefined {
     const { nursery } = this.#parts;
     if (nursery.isFull) return overloaded(nursery.alive);
-    return this.#throttle.refusal(writes, batched, headroom);
+    return this.#throttle.refusal(alike, batched, headroom);
   }
 
   /** Returns the number of unanswered reads of `key` if a further one must wait for them, or else 0. */
   blockingReads(key: Key): number {
-    const reads = this.#reads.of(this.#parts.ring.placeOf(key).fingerprint);
-    return this.#throttle.isFullOfReads(reads) ? reads : 0;
+    const { fingerprint } = this.#parts.ring.placeOf(key);
+    const reads = this.#reads.of(fingerprint);
+    const writes = Math.min(this.#writes.of(fingerprint), this.#keyQuarter);
+    return this.#throttle.fillsHalf(reads + writes) ? reads : 0;
   }
 
-  #isHot(key: Key): boolean {
+  isHot(key: Key): boolean {
     const { fingerprint } = this.#parts.ring.placeOf(key);
     return this.#reads.of(fingerprint) + this.#writes.of(fingerprint) >= HOT_FROM.value;
   }
@@ -334,7 +346,7 @@ export class Router {
   /** A put that depends on the present value reads it first. */
   #beginLoaded(put: ResolvedPut, reply: HearPut): void {
     const { nursery, ring } = this.#parts;
-    if (mayShare(put) && this.#isHot(put.key)) {
+    if (mayShare(put) && this.isHot(put.key)) {
       const hear = this.#batched.joined(ring.placeOf(put.key).fingerprint, reply);
       return this.#batches.put(put, this.#counted('write', put.key, hear));
     }
@@ -454,7 +466,7 @@ export class Router {
   get(get: GetCommand, deadline: Deadline, reply: HearGet): void {
     const overload = this.#refusal();
     if (overload !== undefined) return this.#refuse('get', get, overload, reply);
-    const isBatched = get.scope !== 'all' && this.#isHot(get.key);
+    const isBatched = get.scope !== 'all' && this.isHot(get.key);
     if (isBatched) this.#batches.get(get, deadline, this.#counted('read', get.key, reply));
     else this.#read(get, deadline, reply);
   }

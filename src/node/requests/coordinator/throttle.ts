@@ -77,7 +77,7 @@ export class Throttle {
 
   /**
    * The answer to a request that is one too many, at this node or for its key, for which `alike`
-   * writes wait already: a hot key would fill all the room of a node that is late. The `batched`
+   * wait already: a single hot key would fill all the room of a node that is late. The `batched`
    * among them are cheap, so they only must leave half of the room to other keys. This request may
    * exceed the room by `headroom`.
    */
@@ -107,9 +107,9 @@ export class Throttle {
     return waiting >= this.#room + headroom;
   }
 
-  /** Whether the `reads` of one key fill their half of the room. That counts as demand for all of it. */
-  isFullOfReads(reads: number): boolean {
-    if (2 * reads < this.#room) return false;
+  /** Whether `alike` requests for one key fill their half of the room. That counts as demand for all of it. */
+  fillsHalf(alike: number): boolean {
+    if (2 * alike < this.#room) return false;
     this.#peak = Math.max(this.#peak, this.#room);
     return true;
   }

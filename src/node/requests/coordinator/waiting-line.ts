@@ -25,7 +25,7 @@ type Dependencies = {
   readonly clock: Clock;
   readonly stages: Stages;
   readonly turns: Turns;
-  readonly router: Pick<Router, 'isFull' | 'room' | 'blockingReads'>;
+  readonly router: Pick<Router, 'isFull' | 'room' | 'blockingReads' | 'isHot'>;
   readonly nursery: Pick<Nursery, 'refused'>;
 };
 
@@ -124,13 +124,15 @@ export class WaitingLine {
     if (queue === undefined && this.#hasHeadroom(request, deadline)) return false;
     const nowMs = clock.monotonicMs();
     const isShedding = !caller.isRedis && this.#shedding.refuses(nowMs);
-    const isExempt = isShedding && reads === 0 && this.#isShort(queue);
+    // It must neither overtake its own connection, nor take the place of an exempt request.
+    const mayPass = queue === undefined && !isBlocked && !router.isFull(-this.#exempt);
+    if (isShedding && mayPass) return false;
+    const isExempt = isShedding && this.#isShort(queue) && !router.isHot(request.key);
     const waitMs = isShedding && !isExempt ? 0 : waitMsOf(caller, deadline);
     const bytes = waitMs > 0 ? ENTRY_BYTES + payloadBytesOf(request) : Infinity;
     if ((queue?.bytes ?? 0) + this.#bytes + bytes > BYTES_MAX.value) {
-      // It must neither overtake its own connection, nor take the place of an exempt request.
       if (reads > 0) this.#refuse(request, answer, tooManyReads(reads));
-      else if (queue === undefined && (isBlocked || !router.isFull(-this.#exempt))) return false;
+      else if (mayPass || (queue === undefined && isBlocked)) return false;
       else this.#refuse(request, answer, FULL);
       return true;
     }
