@@ -19,7 +19,6 @@ import { INTERNALS } from './api/internals.ts';
 import type { Internals } from './api/internals.ts';
 import type { Reader } from './api/reader.ts';
 import { isConflict } from './api/requests.ts';
-import type { WriteOptions } from './calls/options.ts';
 import type { Values } from './calls/values.ts';
 import type { Writer } from './api/writer.ts';
 
@@ -58,12 +57,15 @@ export const lastWriteMs = ({ context }: Values, nowMs: number): number => {
   return latestMs > nowMs + CLOCK_SKEW_MS_MAX ? 0 : latestMs;
 };
 
+/** A signed token forbids a long TTL, and a large value may not fit beside the key's siblings. */
+const BAD_VALUE_CODES = ['VALUE_TOO_LARGE', 'BAD_ARGUMENT', 'FORBIDDEN', 'TOO_MANY_SIBLINGS'];
+
 /** Whether a put was rejected for its value or TTL, which says nothing about any other put. */
 const isBadValue = (error: unknown): boolean => {
   // An error without an outcome was thrown while the value was made.
   const { code, outcome } = (error ?? {}) as Partial<CoterieError>;
   if (outcome === undefined) return true;
-  return outcome === 'refused' && (code === 'VALUE_TOO_LARGE' || code === 'BAD_ARGUMENT');
+  return outcome === 'refused' && BAD_VALUE_CODES.includes(code!);
 };
 
 type QueuedPut = {
@@ -72,19 +74,23 @@ type QueuedPut = {
   readonly reject: (error: unknown) => void;
 };
 
-/** Settles a run of consecutive puts by sending the last one whose value is accepted. */
-const sendLast = async (run: QueuedPut[]): Promise<void> => {
-  while (run.length > 0) {
+/**
+ * Settles a run of consecutive puts by sending the last one whose value is accepted. If a delete
+ * follows the run, a put sent late could undo it, so the remaining puts share its outcome instead.
+ */
+const sendLast = async (
+  run: QueuedPut[],
+  nextDelete: () => Promise<unknown> | undefined,
+): Promise<void> => {
+  for (let isLate = false; run.length > 0; isLate = true) {
     try {
-      await run.at(-1)!.send();
+      await ((isLate && nextDelete()) || run.at(-1)!.send());
       for (const { resolve } of run.splice(0)) resolve();
     } catch (error) {
       for (const { reject } of run.splice(isBadValue(error) ? -1 : 0)) reject(error);
     }
   }
 };
-
-const NO_VALUE = new Uint8Array();
 
 const byClient = new WeakMap<Client, OrderedWrites>();
 
@@ -174,18 +180,21 @@ export class OrderedWrites {
     const firstMs = lastWriteMs(read, nowMs) + 1;
     let isFound = read.state === 'found';
     const run: QueuedPut[] = [];
-    const results = batch.map(async ({ write, timed }, index) => {
+    const results: Promise<boolean>[] = batch.map(async ({ write, timed }, index) => {
       const wasFound = isFound;
       isFound = write.type === 'put';
       // Unless the clock is behind, the writer picks the date: it can correct one that is refused.
       const writtenAtMs = firstMs > nowMs ? firstMs + index : undefined;
       const options = { ...timed, lastWriteWins: true, context: read.context, writtenAtMs };
       if (write.type === 'put') {
-        const valueOf = (): ValueInput => write.valueAt(writtenAtMs ?? nowMs);
-        const send = this.#preparePut(key, valueOf, { ttlMs: write.ttlMs, ...options });
+        const send = async (): Promise<unknown> => {
+          const value = bytesToSend(write.valueAt(writtenAtMs ?? nowMs));
+          return this.#writer.write(key, value, { ttlMs: write.ttlMs, ...options });
+        };
         await new Promise<void>((resolve, reject) => {
           run.push({ send, resolve, reject });
-          if (batch[index + 1]?.write.type !== 'put') void sendLast(run.splice(0));
+          if (batch[index + 1]?.write.type !== 'put')
+            void sendLast(run.splice(0), () => results[index + 1]);
         });
       } else if (wasFound || write.type === 'delete') {
         await this.#writer.write(key, 'tombstone', options);
@@ -194,23 +203,5 @@ export class OrderedWrites {
     });
     batch.forEach(({ resolve }, index) => resolve(results[index]!));
     await Promise.allSettled(results);
-  }
-
-  /**
-   * Dates a put now, so that it stays before a later delete even if it is sent after that. Its value
-   * is made only if it is sent.
-   */
-  #preparePut(
-    key: Key,
-    valueOf: () => ValueInput,
-    options: Timed<WriteOptions>,
-  ): QueuedPut['send'] {
-    try {
-      const put = this.#writer.newPut(key, NO_VALUE, options);
-      this.#executor.stamps.stampAll();
-      return () => this.#writer.put({ ...put, value: bytesToSend(valueOf()) }, options);
-    } catch (error) {
-      return () => Promise.reject(error);
-    }
   }
 }

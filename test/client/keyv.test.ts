@@ -98,6 +98,35 @@ keyv('a skipped put is sent if its successor has a bad value, and stays before a
   }),
 );
 
+keyv('a skipped put does not come back after a later delete', () =>
+  simulated(async ({ connect }) => {
+    const { client } = connect(0);
+    const store = new KeyvCoterie(client);
+    const large = 'x'.repeat(2e6);
+    for (const key of ['set', 'put']) {
+      await client[key](key, 'old');
+      const sets = [large, 'skipped', large].map((it) => store.set(key, it));
+      const codes = await codesOf([...sets, store.delete(key)]);
+      assert.deepEqual(codes, ['VALUE_TOO_LARGE', undefined, 'VALUE_TOO_LARGE', undefined]);
+      assert.deepEqual([await store.get(key), (await client.get(key)).values], [undefined, []]);
+    }
+  }),
+);
+
+keyv('a skipped put is sent if its successor exceeds a limit of the token or the record', () =>
+  simulated(async ({ connect }) => {
+    for (const code of ['FORBIDDEN', 'TOO_MANY_SIBLINGS']) {
+      const { client, link } = connect(0);
+      const [store, { send }] = [new KeyvCoterie(client), link];
+      const failure = { type: 'failed', code, message: '', details: {} };
+      link.send = (request, reply) =>
+        request.value?.length > 1 ? reply(failure) : send(request, reply);
+      const codes = await codesOf(['a', 'b', 'long'].map((it) => store.set(code, it)));
+      assert.deepEqual([codes, await store.get(code)], [[undefined, undefined, code], 'b']);
+    }
+  }),
+);
+
 keyv('with one owner left, nothing is read from it and nothing is written', () =>
   simulated(async ({ connect, leaveOneOwner }) => {
     const { client, puts } = connect(await leaveOneOwner('k'));
