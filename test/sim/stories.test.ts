@@ -284,7 +284,9 @@ stories('one full disk of three refuses no put, by whichever node it comes', () 
   // Where the others are too few it is refused, not half written.
   world.crash(world.hosts[2]!);
   world.clock.advance(3000);
-  assert.equal(codeOf(put(0, 'nowhere')), 'INSUFFICIENT_STORAGE');
+  const refused = put(0, 'nowhere');
+  assert.equal(codeOf(refused), 'INSUFFICIENT_STORAGE');
+  assert.ok(refused.details.retryAfterMs > 0, 'the missing owner may only be restarting');
   assert.deepEqual(get(1, 1).texts, ['by 2']);
 });
 

@@ -305,8 +305,12 @@ export class Router {
     const full = store.refusalOf(put.value === 'tombstone' ? 'delete' : 'put');
     if (full !== undefined) {
       const others = reachable.filter((node) => node !== self).length;
-      if (from === 'node' || others < Math.max(w, dw))
-        return this.#refuse('put', put, failed(full.code, full.message), reply);
+      if (from === 'node' || others < Math.max(w, dw)) {
+        // An owner that is out of reach may only be restarting, so the client should retry (A14).
+        const mayPass = from === 'client' && owners.length > Math.max(w, dw);
+        const details = mayPass ? { retryAfterMs: 100 } : {};
+        return this.#refuse('put', put, failed(full.code, full.message, details), reply);
+      }
     }
     const mayForward = from === 'client' && (full !== undefined || !owners.includes(self));
     const others = full === undefined || put.strict ? 'owners' : 'anyone';
