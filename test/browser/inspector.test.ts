@@ -11,12 +11,12 @@ import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { launchChromium } from '../../bench/support/chromium.ts';
-import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import type { Status } from '../../src/index.ts';
 import type { FeedMessage } from '../../src/inspector/data/records.ts';
 import { eventually } from '../eventually.ts';
 import { startLocalCluster } from '../live/by-hand.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const inspector = suite('the page of the inspector');
