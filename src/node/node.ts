@@ -184,7 +184,7 @@ export class Node {
     });
   }
 
-  /** Adds a capability that lives outside `src/node`, before `start`. It can have no actors. */
+  /** Adds a capability from outside `src/node`. It has no actors, and after `start` only listeners. */
   extend(capability: Omit<Capability, 'actors'>): void {
     this.#capabilities.add(capability);
   }

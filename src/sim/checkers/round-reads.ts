@@ -1,5 +1,6 @@
 /** Checks that the read of an operation hears the owners that stayed reachable (RULES T1). */
 import type { Key, NodeId } from '../../core/base/ids.ts';
+import type { Node } from '../../node/node.ts';
 import { demand } from '../runtime/invariants.ts';
 import { keyOfLabel } from '../world/key-labels.ts';
 import type { Host, World } from '../world/world.ts';
@@ -31,21 +32,32 @@ export const watchOwnersInReach = (
 ): ((applier: NodeId) => readonly NodeId[]) => {
   const key = keyOfLabel(name);
   const before = new Map(world.hosts.map((host) => [host.id, readableBy(world, host, key)]));
-  const firstLine = world.transcript.length;
-  return (applier) => {
-    const host = world.hostOf(applier);
-    const downs = world.transcript.slice(firstLine).filter((line) => line.includes(' peer.down '));
-    return [...readableBy(world, host, key)]
+  return (applier) =>
+    [...readableBy(world, world.hostOf(applier), key)]
       .filter(([owner, state]) => before.get(applier)!.get(owner) === state)
-      .map(([owner]) => owner)
-      .filter((owner) => !downs.some((line) => line.endsWith(downLine(applier, owner))));
-  };
+      .map(([owner]) => owner);
 };
 
-const downLine = (node: NodeId, peer: NodeId): string =>
-  ` ${node} warn peer.down ${JSON.stringify({ peer })}`;
+const downTimes = new WeakMap<Node, Map<NodeId, number>>();
 
-/** Maps the complete owners that a host can reach to a text that a restart or a move changes. */
+/**
+ * Maps each peer to when `node` last judged it down, from the first call on. The log cannot tell,
+ * since it omits a peer that is down again before it has become healthy.
+ */
+const downTimesOf = ({ hosts, clock }: World, node: Node): ReadonlyMap<NodeId, number> => {
+  const known = downTimes.get(node);
+  if (known !== undefined) return known;
+  const times = new Map<NodeId, number>();
+  const healthChanged = (): void => {
+    for (const { id } of hosts)
+      if (node.ringView.healthOf(id) === 'down') times.set(id, clock.nowMs);
+  };
+  node.extend({ on: { healthChanged } });
+  downTimes.set(node, times);
+  return times;
+};
+
+/** Maps the complete owners that a host can reach to a text that a restart, move or outage changes. */
 const readableBy = (world: World, { node, lives }: Host, key: Key): Map<NodeId, string> => {
   const readable = new Map<NodeId, string>();
   if (node?.state !== 'serving') return readable;
@@ -54,7 +66,7 @@ const readableBy = (world: World, { node, lives }: Host, key: Key): Map<NodeId, 
     const { node: owner, lives: ownerLives } = world.hostOf(id);
     if (!owner?.ringView.isOwner(partition) || owner.incomplete().includes(partition)) continue;
     const versions = [node, owner].map(({ ringView }) => ringView.versionOf(partition));
-    readable.set(id, [lives, ownerLives, ...versions].join());
+    readable.set(id, [lives, ownerLives, downTimesOf(world, node).get(id), ...versions].join());
   }
   return readable;
 };

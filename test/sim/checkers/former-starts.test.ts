@@ -32,7 +32,7 @@ checkers('pub/sub is promised over a link only once it leads to the running star
   assert.equal(peer.node.startOfPeer(host.id), host.node.startId);
 });
 
-checkers('an operation waits for such an owner until it is logged as down', () => {
+checkers('an operation waits for such an owner until it is down', () => {
   const { world, first, second } = typed();
   const [applier, owner] = [world.hosts[first], world.hosts[second]];
   world.crash(world.hosts[3 - first - second]);
