@@ -5,6 +5,7 @@ import { connect as dial } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { WebSocket } from 'ws';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
 import { connect, startNode } from '../nodes.ts';
@@ -48,8 +49,19 @@ deploy('a start waits for the directory of another process, for a time or until 
   }),
 );
 
+/** Makes the clients of this process ignore DRAINED, as those of 0.5.0 do. */
+const ignoringDrained = () => {
+  const drained = Buffer.from('83183400a0', 'hex');
+  const { emit } = WebSocket.prototype;
+  WebSocket.prototype.emit = function (name, ...args) {
+    return (name === 'message' && drained.equals(args[0])) || emit.call(this, name, ...args);
+  };
+  return { [Symbol.dispose]: () => delete WebSocket.prototype.emit };
+};
+
 deploy('a request that crosses the stop is refused, and repeated at the next start', () =>
   inScratch(async (dir) => {
+    using _ = ignoringDrained();
     await using first = startAt(dir);
     const { url } = await first.listening();
     await using db = connect(url);
@@ -58,7 +70,8 @@ deploy('a request that crosses the stop is refused, and repeated at the next sta
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
     const counted = db.increment('n').catch((error) => error.code);
     await first.exited;
-    await using _ = startAt(dir, `--listen=${url.slice(5)}`);
+    await using second = startAt(dir, `--listen=${url.slice(5)}`);
+    await second.listening();
     assert.equal(await counted, 2);
   }),
 );
