@@ -16,6 +16,7 @@
 import { CoterieError, needsDiskSpace } from '../../core/base/errors.ts';
 import type { ErrorDetails } from '../../core/base/errors.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
@@ -83,7 +84,7 @@ const WORTHWHILE = 0.9;
 const SILENCE = 1 / 4;
 const SILENCE_MS_MIN = 50;
 /** A burst of large values is silent because of its size, and hedging them all would double it. */
-const HEDGED_BYTES_MAX = 2 ** 20;
+const HEDGED_BYTES_MAX = knob('client.hedgedBytesMax', 2 ** 20, [1, 100]);
 /** The requests that any node answers alike. */
 const FOR_ANY_NODE: readonly string[] = [
   'get',
@@ -236,7 +237,7 @@ class Operation {
     const silent = this.#open.flatMap(({ call }) => call?.asked?.() ?? []);
     if (silent.length === 0 || this.#open.some(({ isSent }) => !isSent)) return;
     const bytes = (this.#plan.bytes ?? 0) - this.#hedgedBytes;
-    const isTooMuch = bytes > 0 && budget.hedgedBytes >= HEDGED_BYTES_MAX;
+    const isTooMuch = bytes > 0 && budget.hedgedBytes >= HEDGED_BYTES_MAX.value;
     if (isTooMuch || budget.spend(clock.monotonicMs()) === 'denied') {
       events.emit({ type: 'retry-held-back', attempt: this.#sent });
       return this.#awaitSilence(PAUSE_MS + jitteredMs(random, 3));
