@@ -9,7 +9,7 @@ export const addCompletionCommand = (program: Command): void => {
   program
     .command('completion')
     .argument('<shell>', SHELLS.join(', '))
-    .description('print the completion script of a shell')
+    .description('print a shell completion script')
     .addHelpText(
       'after',
       '\nExample:\n  source <(coterie completion bash)\n  coterie completion fish > ~/.config/fish/completions/coterie.fish\n',

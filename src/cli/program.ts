@@ -12,7 +12,7 @@ type Home = {
 
 /** By heading of the help. Loading all takes three times as long as a client's command needs. */
 const HOMES: Readonly<Record<string, readonly Home[]>> = {
-  'For developers:': [
+  'Development and data access:': [
     { names: ['cluster'], load: async () => (await import('./run/cluster.ts')).addClusterCommand },
     {
       names: ['get', 'put'],
@@ -40,7 +40,7 @@ const HOMES: Readonly<Record<string, readonly Home[]>> = {
     { names: ['lease'], load: async () => (await import('./data/lease.ts')).addLeaseCommand },
     { names: ['shell'], load: async () => (await import('./data/shell.ts')).addShellCommand },
   ],
-  'For operators, to run a cluster:': [
+  'Cluster administration:': [
     { names: ['start'], load: async () => (await import('./run/start.ts')).addStartCommand },
     { names: ['config'], load: async () => (await import('./admin/config.ts')).addConfigCommand },
     {
@@ -62,7 +62,7 @@ const HOMES: Readonly<Record<string, readonly Home[]>> = {
     },
     { names: ['strong'], load: async () => (await import('./admin/strong.ts')).addStrongCommand },
   ],
-  'For operators, to find a problem:': [
+  'Monitoring and troubleshooting:': [
     { names: ['status'], load: async () => (await import('./admin/status.ts')).addStatusCommand },
     { names: ['ring'], load: async () => (await import('./admin/ring.ts')).addRingCommand },
     {
@@ -76,7 +76,7 @@ const HOMES: Readonly<Record<string, readonly Home[]>> = {
     { names: ['usage'], load: async () => (await import('./backup/usage.ts')).addUsageCommand },
     { names: ['story'], load: async () => (await import('./admin/story.ts')).addStoryCommand },
   ],
-  'For operators, to copy and repair data:': [
+  'Backup and repair:': [
     { names: ['backup'], load: async () => (await import('./backup/backup.ts')).addBackupCommand },
     {
       names: ['restore'],
@@ -90,7 +90,7 @@ const HOMES: Readonly<Record<string, readonly Home[]>> = {
     },
     { names: ['repair'], load: async () => (await import('./admin/repair.ts')).addRepairCommand },
   ],
-  'For testers:': [
+  'Testing:': [
     { names: ['fault'], load: async () => (await import('./admin/fault.ts')).addFaultCommand },
     {
       names: ['simulate'],
@@ -124,7 +124,7 @@ export const programFor = async (name?: string): Promise<Command> => {
       program.commandsGroup(heading);
       for (const { load } of homes) (await load())(program);
     }
-    program.commandsGroup('For everybody:').helpCommand(true);
+    program.commandsGroup('General:').helpCommand(true);
     // It needs to see all the others.
     const { addCompletionCommand } = await import('./completion.ts');
     addCompletionCommand(program);

@@ -143,12 +143,12 @@ export class RedisPort {
       one('coterie_redis_connections', 'Open connections to the Redis port.', this.connections),
       total(
         'coterie_redis_commands_total',
-        'Commands that the Redis port took.',
+        'Commands received on the Redis port.',
         this.#statistics.commands,
       ),
       total(
         'coterie_redis_messages_dropped_total',
-        'Messages of PUBLISH and SPUBLISH that were sent to nobody, because the node was overloaded or did not serve.',
+        'PUBLISH and SPUBLISH messages dropped because the node was overloaded or not serving.',
         this.#statistics.droppedMessages,
       ),
       counter(
@@ -158,7 +158,7 @@ export class RedisPort {
       ),
       counter(
         'coterie_redis_connections_closed_total',
-        'Connections that the Redis port closed: they spoke HTTP or broke the protocol, had no valid token, left their replies unread, held most when memory was spent, had waited too long for memory or an overloaded node, could not be served a subscription, or met an unexpected error.',
+        'Connections closed by the Redis port: HTTP or a protocol error, failed authentication, unread replies, highest usage at the memory limit, a timeout waiting for memory or an overloaded node, a subscription that could not be served, or an unexpected error.',
         [...this.#cuts].map(([reason, value]) => ({ labels: { reason }, value })),
       ),
     ];

@@ -201,7 +201,10 @@ commands('the shell obeys NO_COLOR', async () => {
 
 commands('the help has every command under a heading', async () => {
   const help = (await programFor()).helpInformation();
-  assert.match(help, /For developers:.*\n {2}lease .*For operators.*\n {2}start /s);
+  assert.match(
+    help,
+    /Development and data access:.*\n {2}lease .*Cluster administration:.*\n {2}start /s,
+  );
   assert.doesNotMatch(help, /^Commands:/m);
 });
 

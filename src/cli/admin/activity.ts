@@ -13,8 +13,13 @@ type Flags = OperatorFlags & { readonly many: number };
 
 export const addActivityCommands = (program: Command): void => {
   shows(program.command('clients'), 'clients --every-node')
-    .description('show the connections of both ports and in-process clients, the busiest first')
-    .option('--many <count>', 'connections to show of each node, up to 1000', countUpTo(1000), 20)
+    .description('list native, Redis and in-process client connections, busiest first')
+    .option(
+      '--many <count>',
+      'number of connections to show per node, up to 1000',
+      countUpTo(1000),
+      20,
+    )
     .option('--every-node', 'ask all nodes, not only the node at --url')
     .action((flags: Flags) =>
       showing(
@@ -24,8 +29,10 @@ export const addActivityCommands = (program: Command): void => {
       ),
     );
   shows(program.command('slow'), 'slow --every-node')
-    .description('show the last requests that took slowRequestMs or longer, the newest first')
-    .option('--many <count>', 'requests to show of each node', countUpTo(128), 128)
+    .description(
+      'show the slow log: recent requests that took slowRequestMs or longer, newest first',
+    )
+    .option('--many <count>', 'number of requests to show per node', countUpTo(128), 128)
     .option('--every-node', 'ask all nodes, not only the node at --url')
     .action((flags: Flags) =>
       showing(

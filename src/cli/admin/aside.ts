@@ -12,8 +12,8 @@ type Ordered = { readonly node: string; readonly isAside: boolean; readonly wasA
 
 export const addAsideCommand = (node: Command): void => {
   withConnection(node.command('aside <node>'), 'node aside n3', 'node aside n3 --end')
-    .description('let other nodes do the work that requests wait for; the node keeps its data')
-    .option('--end', 'bring the node back')
+    .description('route requests around a slow node where possible; the node keeps its data')
+    .option('--end', 'return the node to normal service')
     .action((id: string, _: unknown, command: Command) => {
       const flags = command.optsWithGlobals<AsideFlags>();
       return withClient(flags, async (client) => {

@@ -29,7 +29,7 @@ const REQUESTS_MAX = 10;
 
 export const addExplainCommands = (program: Command): void => {
   shows(program.command('hints'), 'hints --every-node --watch')
-    .description('show hints: writes that are kept for a node that missed them')
+    .description('show the hinted handoff backlog: writes stored for nodes that missed them')
     .option('--every-node', 'ask all nodes, not only the node at --url')
     .action((flags: OperatorFlags) =>
       showing(
@@ -40,7 +40,7 @@ export const addExplainCommands = (program: Command): void => {
     );
   shows(program.command('top-keys'), 'top-keys --many 20 --watch')
     .description(
-      'show the most requested keys and groups of the last minutes, estimated from a sample',
+      'show the hot keys and groups of the last one or two minutes, estimated by sampling',
     )
     .option('--many <count>', 'number of keys to show, up to 100', integer, 10)
     .option('--every-node', 'ask all nodes, not only the node at --url')
@@ -53,7 +53,7 @@ export const addExplainCommands = (program: Command): void => {
     );
   shows(withKeyOrRow(program.command('explain')).argument('<key>'), 'explain cart:alice')
     .description(
-      'show where a key is stored, its versions on each node and its recent requests, but not its value',
+      'show the replicas of a key, their versions and its recent requests, but not its value',
     )
     .action((key: string, flags: OperatorFlags & KeyFlags) =>
       showing(

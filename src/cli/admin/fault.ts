@@ -21,42 +21,42 @@ const FAULTS: readonly {
   {
     name: 'cut',
     argument: '<peer>',
-    does: 'cut the node off from that peer, both ways',
+    does: 'create a network partition between the node and a peer, in both directions',
     example: 'fault cut n3',
     faultOf: (peer) => ({ type: 'cut', peer }),
   },
   {
     name: 'heal',
     argument: '<peer>',
-    does: 'undo a cut',
+    does: 'heal the network partition between the node and a peer',
     example: 'fault heal n3',
     faultOf: (peer) => ({ type: 'heal', peer }),
   },
   {
     name: 'cut-site',
     argument: '<site>',
-    does: 'cut a site of `coterie cluster` off from all others',
+    does: 'isolate a site of `coterie cluster` with a network partition',
     example: 'fault cut-site us',
     faultOf: (site) => ({ type: 'cut-site', site }),
   },
   {
     name: 'heal-site',
     argument: '<site>',
-    does: 'undo the cut of a site',
+    does: 'heal the network partition that isolates a site',
     example: 'fault heal-site us',
     faultOf: (site) => ({ type: 'heal-site', site }),
   },
   {
     name: 'slow-disk',
     argument: '<ms>',
-    does: 'delay every commit of the node by this much; 0 ends it',
+    does: 'add this latency to every commit of the node; 0 clears the fault',
     example: 'fault slow-disk 200',
     faultOf: (ms) => ({ type: 'slow-disk', delayMs: number(ms) }),
   },
   {
     name: 'skew',
     argument: '<ms>',
-    does: 'shift the clock of the node by this much; 0 ends it',
+    does: "skew the node's clock by this offset; 0 clears the fault",
     example: 'fault skew 60000',
     faultOf: (ms) => ({ type: 'skew', skewMs: number(ms) }),
   },
@@ -65,8 +65,8 @@ const FAULTS: readonly {
       ['kill', 'send SIGKILL to a node of `coterie cluster`'],
       ['pause', 'send SIGSTOP to a node'],
       ['resume', 'send SIGCONT to a node'],
-      ['restart', 'kill a node and start it again on its data'],
-      ['wipe', 'kill a node, empty its disk and start it again'],
+      ['restart', 'kill a node and restart it with its data'],
+      ['wipe', 'kill a node, erase its data and restart it'],
     ] as const
   ).map(([name, does]) => ({
     name,
@@ -80,9 +80,9 @@ const FAULTS: readonly {
 export const addFaultCommand = (program: Command): void => {
   const fault = program
     .command('fault')
-    .description('break a node on purpose; it must have been started with --allow-faults');
+    .description('inject a fault into a node that was started with --allow-faults');
   shows(fault.command('show'), 'fault show')
-    .description('show the faults that are in effect')
+    .description('show the active faults')
     .action((flags: OperatorFlags) =>
       showing(flags, (client) => ask<Shown>(client, 'fault.show'), textOf),
     );

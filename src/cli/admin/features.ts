@@ -8,7 +8,7 @@ import type { OperatorFlags } from './operator.ts';
 
 export const addFeaturesCommand = (program: Command): void => {
   const features = shows(program.command('features'), 'features')
-    .description('show which cluster features are enabled, and which nodes hold back the rest')
+    .description('show which cluster features are enabled, and which nodes block the rest')
     .action((flags: OperatorFlags) => show(flags, 'features.status'));
   withConnection(features.command('enable'), 'features enable')
     .description(

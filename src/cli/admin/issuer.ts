@@ -32,20 +32,24 @@ const KEY_ID_DIGITS = 12;
 export const addIssuerCommand = (program: Command): void => {
   const issuer = program
     .command('issuer')
-    .description('let an application sign tokens for its users; nodes reload issuers on SIGHUP');
+    .description(
+      'manage issuers: applications that sign tokens (JWTs) for their users; nodes reload issuers on SIGHUP',
+    );
   withFile(issuer.command('add'))
-    .description('add an issuer, or another key of one; the file stores only the public key')
-    .requiredOption('--name <name>', 'the iss of its tokens')
+    .description(
+      'add an issuer, or add a key to an existing issuer; the file stores only the public key',
+    )
+    .requiredOption('--name <name>', 'issuer name: the iss claim of its tokens')
     .requiredOption(
       '--role <grant>',
-      'the most that it may grant: read:prefix or write:prefix; may be repeated',
+      'broadest role that the issuer may grant: read:prefix or write:prefix; repeatable',
       repeated,
     )
-    .option('--new-key <file>', 'make a key pair, and write its private key here')
-    .option('--public-key <file>', 'take this public key instead: Ed25519 or P-256, as PEM')
-    .option('--lifetime <duration>', `the longest lifetime of its tokens (default: ${LIFETIME})`)
-    .option('--audience <text>', `the aud of its tokens (default: ${DEFAULT_AUDIENCE})`)
-    .option('--origin <origin>', 'let pages of this origin connect; may be repeated', repeated)
+    .option('--new-key <file>', 'generate a key pair, and write the private key to this file')
+    .option('--public-key <file>', 'use an existing public key: Ed25519 or P-256, in PEM format')
+    .option('--lifetime <duration>', `maximum TTL of its tokens (default: ${LIFETIME})`)
+    .option('--audience <text>', `the aud claim of its tokens (default: ${DEFAULT_AUDIENCE})`)
+    .option('--origin <origin>', 'allow browser connections from this origin; repeatable', repeated)
     .addHelpText(
       'after',
       '\nExample:\n  coterie issuer add --file t.json --name shop --role write:user: --new-key shop.key\n',
@@ -56,8 +60,8 @@ export const addIssuerCommand = (program: Command): void => {
     .addHelpText('after', '\nExample:\n  coterie issuer list --file t.json\n')
     .action(list);
   withFile(issuer.command('remove'))
-    .argument('<name>', 'a name, or one of its keys as issuer list shows it')
-    .description('remove an issuer or one of its keys, which ends the tokens that it has signed')
+    .argument('<name>', 'an issuer name, or one of its keys as shown by issuer list')
+    .description('remove an issuer or one of its keys, which revokes the tokens that it signed')
     .addHelpText('after', '\nExample:\n  coterie issuer remove shop --file t.json\n')
     .action(remove);
 };

@@ -24,9 +24,14 @@ const SCRUB_LOOK_MS = 1000;
 
 export const addRepairCommand = (program: Command): void => {
   const repair = withConnection(program.command('repair'), 'repair --url ws://127.0.0.1:7400')
-    .description("compare a node's data with the other replicas, and repair differences")
+    .description(
+      "run anti-entropy now: compare a node's data with the other replicas, and repair differences",
+    )
     .option('--partition <p>', 'only this partition', integer)
-    .option('--since <duration>', 'skip nodes found equal within this time: 30s, 10m, 2h')
+    .option(
+      '--since <duration>',
+      'skip peers that were found in sync within this time: 30s, 10m, 2h',
+    )
     .action((flags: RepairFlags) => withClient(flags, (client) => run(client, flags)));
 
   shows(repair.command('status'), 'repair status --watch')

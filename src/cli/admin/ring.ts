@@ -15,14 +15,14 @@ type OwnersFlags = OperatorFlags &
 export const addRingCommand = (program: Command): void => {
   const ring = program
     .command('ring')
-    .description("show which nodes of the asked node's site store which partitions");
+    .description('show partition ownership in the site of the node at --url');
   shows(ring.command('show'), 'ring show')
-    .description('show how many partitions each node owns, is first owner of, and should own')
+    .description('show how many partitions each node owns, is the first owner of, and should own')
     .action((flags: OperatorFlags) =>
       showing(flags, (client) => ask<RingShown>(client, 'ring.show'), ringText),
     );
   shows(withKey(ring.command('owners')), 'ring owners --key cart:alice')
-    .description('show the nodes that store a key, a partition, or each partition')
+    .description('show the owners (replica nodes) of a key, a partition, or every partition')
     .option('--key <key>', 'only this key')
     .option('--partition <p>', 'only this partition', integer)
     .action((flags: OwnersFlags) => {

@@ -21,12 +21,12 @@ type Judged = (Status | StatusOfSites) & { readonly verdict?: Verdict };
 
 export const addStatusCommand = (program: Command): void => {
   shows(program.command('status'), 'status --url ws://127.0.0.1:7400 --watch')
-    .description('show the nodes of the cluster and their health, as one node sees them')
+    .description('show cluster membership and health, as seen by one node')
     .option('--every-node', 'combine what all nodes report, not only the node at --url')
     .addOption(
       new Option(
         '--wait [limit]',
-        'wait until it is safe to stop one node; the limit is seconds or a duration',
+        'wait until it is safe to stop one node, as in a rolling restart; the timeout is in seconds or a duration',
       )
         .argParser(durationIn('seconds'))
         .conflicts('watch'),

@@ -12,7 +12,7 @@ import { stepText } from './story-text.ts';
 export const addStoryCommand = (program: Command): void => {
   withConnection(program.command('story').argument('[name]'), 'story n1.4503599627370497')
     .description(
-      'trace a request that was slow, failed or found siblings, step by step; without a name, list such requests',
+      'show the trace of a request that was slow, failed or found siblings; without an argument, list such requests',
     )
     .action((name: string | undefined, flags: ConnectionFlags) =>
       name === undefined ? list(flags) : show(name, flags),

@@ -27,7 +27,7 @@ const POLLS_FOR_ACCEPTORS = 300;
 export const addStrongCommand = (program: Command): void => {
   const strong = program
     .command('strong')
-    .description('list and add the prefixes whose keys are linearizable')
+    .description('manage strong prefixes, whose keys are linearizable')
     .addHelpText('after', '\nExample:\n  coterie strong add lock:\n');
   shows(strong.command('status', { isDefault: true }).alias('list'), 'strong status --watch')
     .description('show the strong prefixes, and the partitions that have no majority (default)')
@@ -35,8 +35,10 @@ export const addStrongCommand = (program: Command): void => {
       showing(flags, (client) => ask<StrongStatus>(client, 'strong.status'), statusText),
     );
   withConnection(withKey(strong.command('add')).argument('<prefixes...>'), 'strong add lock: user:')
-    .description('make prefixes strong, for good; all nodes must be up and hold no value there')
-    .option('--site <site>', 'their home site; required in a cluster of several')
+    .description(
+      'make prefixes strong, permanently; all nodes must be up, and the prefixes must hold no values',
+    )
+    .option('--site <site>', 'home site of the prefixes; required in a multi-site cluster')
     .action((texts: readonly string[], flags: AddFlags) => {
       const prefixes = prefixesIn(texts, flags);
       return withClient(flags, async (client) => {
@@ -45,9 +47,12 @@ export const addStrongCommand = (program: Command): void => {
     });
   withConnection(withKeyOrRow(strong.command('recover')), 'strong recover', 'strong recover --yes')
     .description(
-      'say what may be lost where a majority is gone for good; with --yes, go on without it',
+      'show what may be lost in partitions that have permanently lost their majority; with --yes, force recovery',
     )
-    .option('--key <key>', 'also the partition of this key, if most copies of it are damaged')
+    .option(
+      '--key <key>',
+      "also recover the partition of this key, if most of the key's replicas are corrupt",
+    )
     .option('--yes', 'accept that acknowledged writes may be lost')
     .action((flags: RecoverFlags) => withClient(flags, (client) => recover(client, flags)));
 };

@@ -36,18 +36,23 @@ type SignFlags = Pick<Flags, 'role' | 'json'> & {
 export const addTokenCommand = (program: Command): void => {
   const token = program
     .command('token')
-    .description('create, list and revoke client tokens; a running node reloads them on SIGHUP');
+    .description(
+      'create, list and revoke authentication tokens; a running node reloads them on SIGHUP',
+    );
   withFile(token.command('add'))
     .description('create a token and print it once; the file stores only its hash')
-    .requiredOption('--name <name>', 'who it is for')
+    .requiredOption('--name <name>', 'name of the user or application')
     .requiredOption(
       '--role <grant>',
-      'read, write, admin, or read:prefix, write:prefix; may be repeated',
+      'read, write, admin, read:prefix or write:prefix; repeatable',
       repeated,
       [],
     )
-    .option('--rate <count>', 'most requests a second', integer)
-    .option('--expires <time>', 'when it expires, such as 2030-01-31, 2030-01-31T12:00:00Z or 90d')
+    .option('--rate <count>', 'rate limit, in requests per second', integer)
+    .option(
+      '--expires <time>',
+      'expiry date or TTL, such as 2030-01-31, 2030-01-31T12:00:00Z or 90d',
+    )
     .addHelpText(
       'after',
       '\nExample:\n  coterie token add --file t.json --name shop --role write:cart:\n',
@@ -58,18 +63,18 @@ export const addTokenCommand = (program: Command): void => {
     .addHelpText('after', '\nExample:\n  coterie token list --file t.json\n')
     .action(list);
   withFile(token.command('remove'))
-    .argument('<name>', 'a name, or the first digits of a hash')
+    .argument('<name>', 'a token name, or the first digits of its hash')
     .description('remove tokens from the file')
     .addHelpText('after', '\nExample:\n  coterie token remove shop --file t.json\n')
     .action(remove);
   token
     .command('sign')
-    .description('sign a short-lived token for one user, as the server of an issuer does')
-    .requiredOption('--private-key <file>', 'the key that coterie issuer add wrote')
+    .description("sign a short-lived token (JWT) for one user, as an issuer's server does")
+    .requiredOption('--private-key <file>', 'the private key written by coterie issuer add')
     .requiredOption('--issuer <name>', "the issuer's name in the tokens file")
-    .requiredOption('--subject <user>', 'who it is for')
-    .requiredOption('--role <grant>', 'read:prefix: or write:prefix:; may be repeated', repeated)
-    .option('--lifetime <duration>', 'how long it is valid (default: 5m)', durationIn('seconds'))
+    .requiredOption('--subject <user>', 'name of the user or application')
+    .requiredOption('--role <grant>', 'read:prefix: or write:prefix:; repeatable', repeated)
+    .option('--lifetime <duration>', 'TTL of the token (default: 5m)', durationIn('seconds'))
     .option('--audience <text>', "the issuer's audience (default: coterie)")
     .option('--json', 'print JSON')
     .addHelpText(

@@ -22,14 +22,16 @@ type Transfers = TransferStatus & { readonly streams: readonly NodeStreams[] };
 export const addTransfersCommand = (program: Command): void => {
   const example = 'transfers --watch';
   const transfers = shows(program.command('transfers'), example, 'until all transfers are done')
-    .description('show the moving partitions of all sites, with bytes, rate and time left')
+    .description(
+      'show rebalancing progress in all sites: partitions, bytes, throughput and remaining time',
+    )
     .action(show);
   for (const verb of ['pause', 'resume'] as const) {
     withConnection(transfers.command(verb), `transfers ${verb}`)
       .description(
         verb === 'pause'
-          ? 'pause transfers on every node, until resume or until that node restarts'
-          : 'resume transfers on every node',
+          ? 'pause rebalancing on every node, until it is resumed or that node restarts'
+          : 'resume rebalancing on every node',
       )
       .action((_: OperatorFlags, command: Command) => everywhere(command.optsWithGlobals(), verb));
   }

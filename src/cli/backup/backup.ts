@@ -24,9 +24,9 @@ export const addBackupCommand = (program: Command): void => {
     program.command('backup').argument('<dir>'),
     'backup /backups/monday --url ws://127.0.0.1:7400',
   )
-    .description('copy every record of a running cluster into an empty folder')
+    .description('back up every record of a running cluster into an empty directory')
     .option('--partition <list>', 'only these partitions, separated by commas')
-    .option('--partial', 'finish even if so few replicas answer that some writes may be missing')
+    .option('--partial', 'finish even if so few replicas respond that some writes may be missing')
     .action((dir: string, flags: BackupFlags) =>
       withClient(flags, (client) => backUp(client, dir, flags)),
     );

@@ -15,9 +15,9 @@ import type { SelectionFlags } from './selection.ts';
 type ExportFlags = SelectionFlags & { readonly json?: boolean };
 
 export const addExportCommand = (program: Command): void => {
-  withSelection(program.command('export').argument('<dir>', 'a backup'))
-    .description("print a backup's live keys as JSON lines; exit 1 if it is damaged")
-    .option('--json', 'show no progress; the keys are always JSON')
+  withSelection(program.command('export').argument('<dir>', 'a backup directory'))
+    .description("print a backup's live keys as JSON lines; exit 1 if the backup is corrupt")
+    .option('--json', 'hide progress output; keys are always printed as JSON')
     .addHelpText('after', '\nExample:\n  coterie export /backups/monday --prefix user: > users\n')
     .action(exportKeys);
 };

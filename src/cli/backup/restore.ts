@@ -23,10 +23,15 @@ export const addRestoreCommand = (program: Command): void => {
     'verify /backups/monday && coterie restore /backups/monday',
     'restore /backups/monday --prefix user:42: --overwrite',
   )
-    .description('merge a backup into a running cluster of any size, or put some keys back')
+    .description(
+      'merge a backup into a running cluster of any size, or roll selected keys back to it',
+    )
     .option('--partition <list>', 'only these partitions of the backup, separated by commas')
-    .option('--overwrite', 'replace the selected keys, newer or not; without --yes, only a plan')
-    .option('--yes', 'carry out --overwrite')
+    .option(
+      '--overwrite',
+      'replace the selected keys even if they are newer; a dry run without --yes',
+    )
+    .option('--yes', 'confirm --overwrite')
     .action(restore);
 };
 

@@ -25,11 +25,7 @@ const repeated = (text: string, before: readonly string[] = []): string[] => [..
 export const withSelection = (command: Command): Command =>
   withKey(
     command
-      .option(
-        '--prefix <prefix>',
-        'only keys and groups that begin with this; repeatable',
-        repeated,
-      )
+      .option('--prefix <prefix>', 'only keys and groups with this prefix; repeatable', repeated)
       .option('--key <key>', 'only this key, and the rows of this group; repeatable', repeated)
       .option(
         '--db <n>',

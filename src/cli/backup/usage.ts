@@ -32,14 +32,21 @@ type Flags = (ConnectionFlags & SelectionFlags) & {
 type Named = Sums & { readonly name: string };
 
 export const addUsageCommand = (program: Command): void => {
-  const command = program.command('usage').argument('[dir]', 'a backup, in place of the cluster');
+  const command = program
+    .command('usage')
+    .argument('[dir]', 'analyse this backup instead of the cluster');
   withSelection(withConnection(command, 'usage --prefix cache: --depth 2'))
     .description(
-      'read every record, and show keys and bytes by prefix, and the largest keys and groups',
+      'scan every record, and show key counts and sizes by prefix, and the largest keys and groups',
     )
-    .option('--depth <count>', 'parts of a prefix, each ending in : or /', countUpTo(16), 1)
-    .option('--many <count>', 'lines of each table, up to 1000', countUpTo(1000), 10)
-    .option('--every-node', 'also show how much each node owns')
+    .option(
+      '--depth <count>',
+      'number of prefix components to group by, each ending in : or /',
+      countUpTo(16),
+      1,
+    )
+    .option('--many <count>', 'number of rows per table, up to 1000', countUpTo(1000), 10)
+    .option('--every-node', 'also show how much data each node owns')
     .action((dir: string | undefined, flags: Flags) =>
       dir === undefined
         ? withClient(flags, (client) => ofCluster(client, flags))

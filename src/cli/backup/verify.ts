@@ -31,8 +31,8 @@ type Flags = { readonly json?: boolean };
 export const addVerifyCommands = (program: Command): void => {
   program
     .command('verify')
-    .argument('<dir>', 'a backup, or the data directory of a node that is stopped')
-    .description('check a backup or a data directory for damage; exit 1 if there is any')
+    .argument('<dir>', 'a backup, or the data directory of a stopped node')
+    .description('check a backup or a data directory for corruption; exit 1 if any is found')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  coterie verify /backups/monday\n')
     .action(async (dir: string, flags: Flags) => {
@@ -42,7 +42,7 @@ export const addVerifyCommands = (program: Command): void => {
     });
   program
     .command('compact')
-    .argument('<dir>', 'the data directory of a node that is stopped')
+    .argument('<dir>', 'the data directory of a stopped node')
     .description(
       'shrink the data file of a stopped node by dropping free space and deleted or expired values',
     )

@@ -53,13 +53,16 @@ export const addDataCommands = (program: Command): void => {
     .description(
       'print the value of a key, its concurrent values (siblings), or a collection; exit 1 if there is none',
     )
-    .option('--r <r>', 'replicas that must answer', integer)
-    .option('--strict', 'count only the owners of the key, not fallback nodes')
+    .option('--r <r>', 'read quorum: number of replicas that must respond', integer)
+    .option('--strict', "strict quorum: count only the key's owners, not fallback nodes")
     .addOption(scopeOption())
-    .option('--no-degraded', 'fail rather than answer from one owner while the others are down')
+    .option(
+      '--no-degraded',
+      'fail instead of reading from a single replica while the others are down',
+    )
     .option(
       '--raw',
-      'print the bytes of the one value and no newline; exit 3 if there are siblings',
+      'print the raw bytes of the value, without a newline; exit 3 if there are siblings',
     )
     .action((key: string, flags: DataFlags) =>
       withClient(flags, (client) => get(client, key, flags)),
@@ -70,8 +73,12 @@ export const addDataCommands = (program: Command): void => {
     .description(
       'write a value; without --context or --lww it is kept beside existing values, as a sibling, unless the key is strong',
     )
-    .option('--file <file>', 'take the value from this file, byte for byte; - is stdin')
-    .option('--ttl <duration>', 'expire the value after this time: 30m, 2h, or ms', timeToLive)
+    .option('--file <file>', 'read the value from this file, byte for byte; - is stdin')
+    .option(
+      '--ttl <duration>',
+      'TTL of the value: 30m, 2h, or a number of milliseconds',
+      timeToLive,
+    )
     .option('--if-absent', 'write only if the key has no value')
     .action(async (text: string, argument: string | undefined, flags: DataFlags) => {
       const key = keyOrRowFrom(text, flags);
@@ -91,12 +98,15 @@ export const withConnection = (command: Command, ...examples: readonly string[])
     )
     .option(
       '--url <url>',
-      'host:port or ws[s]://host:port of a node, or several with commas (or COTERIE_URL)',
+      'host:port or ws[s]://host:port of a node, or a comma-separated list (or COTERIE_URL)',
     )
-    .option('--token-file <file>', 'file with the token (or the token itself in COTERIE_TOKEN)')
+    .option(
+      '--token-file <file>',
+      'file with the authentication token (or the token itself in COTERIE_TOKEN)',
+    )
     .option(
       '--timeout <duration>',
-      'deadline of each request, with its retries: 5s, or ms',
+      'timeout per request, including retries: 5s, or a number of milliseconds',
       durationIn('ms'),
     )
     .option('--json', 'print JSON');
@@ -171,7 +181,7 @@ export const tokenOf = ({ tokenFile }: ConnectionFlags): string | undefined => {
 export const scopeOption = (): Option =>
   new Option(
     '--scope <scope>',
-    'site: the quorum is needed in the site of the asked node (default); all: in every site',
+    'site: require a quorum in the site of the node at --url (default); all: in every site',
   ).argParser((text) => {
     const scope = parseChoice(text, ['site', 'all']);
     if (scope === undefined) throw usage(`--scope: expected site or all, found ${text}`);
@@ -180,9 +190,13 @@ export const scopeOption = (): Option =>
 
 export const writeOptions = (command: Command): Command =>
   withKeyOrRow(command)
-    .option('--w <w>', 'replicas that must acknowledge the write', integer)
-    .option('--dw <dw>', 'replicas that must have the write on disk', integer)
-    .option('--strict', 'count only the owners of the key, not fallback nodes')
+    .option('--w <w>', 'write quorum: number of replicas that must acknowledge', integer)
+    .option(
+      '--dw <dw>',
+      'durable write quorum: number of replicas that must commit to disk',
+      integer,
+    )
+    .option('--strict', "strict quorum: count only the key's owners, not fallback nodes")
     .addOption(scopeOption())
     .option(
       '--lww',

@@ -29,11 +29,11 @@ export const addDeleteCommand = (program: Command): void => {
       'delete the current values of a key, or with --context those that an earlier get returned; with --prefix, many keys',
     )
     .addOption(
-      prefixOption('all keys that begin with this, except strong keys and groups').conflicts(
+      prefixOption('all keys with this prefix, except strong keys and groups').conflicts(
         FLAGS_OF_ONE_KEY,
       ),
     )
-    .option('--yes', 'carry out --prefix, which otherwise only counts');
+    .option('--yes', 'confirm --prefix, which otherwise only counts the keys');
   withConnection(writeOptions(command), 'delete cart:alice', 'delete --prefix cart: --yes').action(
     (text: string | undefined, flags: DeleteFlags) => {
       if ((text === undefined) === (flags.prefix === undefined)) {

@@ -14,7 +14,9 @@ type ExpiryFlags = ConnectionFlags & KeyFlags;
 export const addExpiryCommands = (program: Command): void => {
   const keyed = (name: string): Command => withKeyOrRow(program.command(name).argument('<key>'));
   withConnection(keyed('ttl'), 'ttl session:7')
-    .description('print the seconds until a key expires: -1 for never, -2 if there is no key')
+    .description(
+      "print a key's remaining TTL in seconds: -1 if it has none, -2 if the key does not exist",
+    )
     .action((text: string, flags: ExpiryFlags) =>
       withClient(flags, async (client) => {
         const ms = await ttlMsOf(client, keyOrRowFrom(text, flags));
@@ -25,8 +27,8 @@ export const addExpiryCommands = (program: Command): void => {
       }),
     );
   withConnection(keyed('expire'), 'expire session:7 30m')
-    .argument('<duration>', '30m, 2h, or seconds', durationIn('seconds'))
-    .description('let a key expire after this time; exit 3 if it has several values')
+    .argument('<duration>', '30m, 2h, or a number of seconds', durationIn('seconds'))
+    .description("set a key's TTL; exit 3 if the key has siblings")
     .action((text: string, seconds: number, flags: ExpiryFlags) =>
       withClient(flags, async (client) => {
         const ttlMs = Math.round(seconds * 1000);

@@ -22,17 +22,17 @@ export const addLeaseCommand = (program: Command): void => {
   withConnection(command, 'lease lock:report --wait 0 -- ./report.sh --daily')
     .usage('[options] <key> -- <command...>')
     .description(
-      'run a program under a lock on a strong key, with its token in FENCING_TOKEN; end it if the lock is lost',
+      'run a program under a distributed lock on a strong key, with the fencing token in FENCING_TOKEN; terminate the program if the lock is lost',
     )
     .addOption(
-      new Option('--ttl <duration>', 'how long the lock outlasts a holder that has died').default(
-        15_000,
-        '15s',
-      ),
+      new Option(
+        '--ttl <duration>',
+        'TTL of the lock: how long it outlives a holder that has died',
+      ).default(15_000, '15s'),
     )
     .option(
       '--wait <duration>',
-      'how long to wait for another holder; 0 tries once (default: --timeout, or for ever)',
+      'how long to wait for the lock; 0 tries once (default: --timeout, or indefinitely)',
     )
     .action((text: string, words: readonly string[], flags: LeaseFlags) => {
       if (process.platform === 'win32')

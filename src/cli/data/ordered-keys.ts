@@ -20,16 +20,16 @@ import {
 import type { Target, TypedFlags } from './typed-command.ts';
 
 const POPPED_TWICE =
-  '\nAcross a network cut two clients may pop or shift the same element.\nUnder a strong prefix they cannot.';
+  '\nDuring a network partition, two clients may pop or shift the same element.\nA strong prefix prevents that.';
 
 export const addOrderedKeyCommands = (program: Command): void => {
-  const sorted = program.command('sorted-set').description('change and read members with scores');
+  const sorted = program.command('sorted-set').description('read and modify a sorted set');
   addSortedSetChanges(sorted);
   addSortedSetReads(sorted);
   requireUnits(sorted);
   const list = program
     .command('list')
-    .description('change and read a list; scan lists the keys')
+    .description('read and modify a list; to list keys, use scan')
     .addHelpText('afterAll', POPPED_TWICE);
   addElementCommands(list);
   requireUnits(list);
@@ -48,7 +48,7 @@ const addSortedSetChanges = (sorted: Command): void => {
     );
   const increment = keyed('increment').argument('<member>').argument('[by]', 'a number', float, 1);
   changing(increment, 'sorted-set increment scores alice -2')
-    .description('add to the score of a member, and print the new score')
+    .description('increment the score of a member, and print the new score')
     .action((key: string, member: string, by: number, flags: TypedFlags) =>
       on(key, flags, async (target) => {
         const score = await sortedSetOf(target).increment(keyFrom(member, flags), by);
@@ -56,7 +56,7 @@ const addSortedSetChanges = (sorted: Command): void => {
       }),
     );
   changing(keyed('remove').alias('delete').argument('<members...>'), 'sorted-set delete scores bob')
-    .description('remove members, and print how many there were')
+    .description('remove members, and print how many were removed')
     .action((key: string, texts: string[], flags: TypedFlags) =>
       on(key, flags, async (target) => {
         printCount('removed', await sortedSetOf(target).delete(...allFrom(texts, flags)), flags);
@@ -66,7 +66,7 @@ const addSortedSetChanges = (sorted: Command): void => {
     keyed('delete-below').argument('<score>', 'a number', float),
     'sorted-set delete-below scores 10',
   )
-    .description('remove the members with a lower score, and print how many there were')
+    .description('remove the members with a lower score, and print how many were removed')
     .action((key: string, score: number, flags: TypedFlags) =>
       on(key, flags, async (target) => {
         printCount('removed', await sortedSetOf(target).deleteBelow(score), flags);
@@ -81,7 +81,7 @@ const addSortedSetReads = (sorted: Command): void => {
     ['rank', 'the rank of a member, which is 0 for the highest score'],
   ] as const) {
     reading(keyed(name).argument('<member>'), `sorted-set ${name} scores alice`)
-      .description(`print ${what}; exit 1 if it is no member`)
+      .description(`print ${what}; exit 1 if the member does not exist`)
       .action((key: string, member: string, flags: TypedFlags) =>
         on(key, flags, async (target) => {
           const found = await sortedSetOf(target)[name](keyFrom(member, flags));
@@ -92,7 +92,10 @@ const addSortedSetReads = (sorted: Command): void => {
         }),
       );
   }
-  reading(keyed('top').argument('[count]', 'how many', positive, 10), 'sorted-set top scores 3')
+  reading(
+    keyed('top').argument('[count]', 'number of members', positive, 10),
+    'sorted-set top scores 3',
+  )
     .description('print the members with the highest scores; exit 1 if there are none')
     .action((key: string, count: number, flags: TypedFlags) =>
       on(key, flags, async (target) => {
@@ -102,7 +105,7 @@ const addSortedSetReads = (sorted: Command): void => {
         if (top.scores.length === 0) throw notFound(`${key} has no members`);
       }),
     );
-  addListCommand(sorted, 'sorted-set list scores', 'all members from the lowest score');
+  addListCommand(sorted, 'sorted-set list scores', 'all members in ascending score order');
 };
 
 const addElementCommands = (list: Command): void => {
@@ -111,7 +114,7 @@ const addElementCommands = (list: Command): void => {
     .description('append elements, and print the new size')
     .option(
       '--size-max <count>',
-      'drop the first elements, so that at most this many stay',
+      'trim the list to this length by dropping its first elements',
       positive,
     )
     .action((key: string, texts: string[], flags: TypedFlags & { readonly sizeMax?: number }) =>

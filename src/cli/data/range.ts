@@ -35,13 +35,16 @@ export const addRangeCommand = (program: Command): void => {
     'range chat:7 --parts --from 2030-01-31',
   ];
   withConnection(withBounds(withGroup(program.command('range')).argument('<group>')), ...examples)
-    .description('print the rows of a group in the order of their sort keys, a line for each value')
-    .option('--reverse', 'from the highest sort key to the lowest')
+    .description('print the rows of a group in sort key order, one line per value')
+    .option('--reverse', 'in descending sort key order')
     .option('--limit <n>', 'stop after this many rows, and print a cursor if more follow', integer)
-    .option('--cursor <cursor>', 'go on where an earlier range stopped')
-    .option('--r <r>', 'replicas that must answer', integer)
-    .option('--strict', 'count only the owners of the group, not fallback nodes')
-    .option('--no-degraded', 'fail rather than answer from one owner while the others are down')
+    .option('--cursor <cursor>', 'resume from the cursor that an earlier range printed')
+    .option('--r <r>', 'read quorum: number of replicas that must respond', integer)
+    .option('--strict', "strict quorum: count only the group's owners, not fallback nodes")
+    .option(
+      '--no-degraded',
+      'fail instead of reading from a single replica while the others are down',
+    )
     .action((group: string, flags: RangeFlags) =>
       withClient(flags, (client) => printRange(client, group, flags)),
     );
@@ -49,9 +52,9 @@ export const addRangeCommand = (program: Command): void => {
 
 export const withBounds = (command: Command): Command =>
   command
-    .option('--from <sort>', 'the lowest sort key; it is included')
-    .option('--to <sort>', 'end before this sort key')
-    .option('--prefix <sort>', 'only sort keys that begin with this');
+    .option('--from <sort>', 'lower bound of the sort key (inclusive)')
+    .option('--to <sort>', 'upper bound of the sort key (exclusive)')
+    .option('--prefix <sort>', 'only sort keys with this prefix');
 
 export const boundsFrom = (
   flags: BoundFlags,

@@ -27,11 +27,11 @@ export const addScanCommand = (program: Command): void => {
     withKey(withDatabase(program.command('scan'))).argument('[prefix]'),
     'scan cart: --json',
   )
-    .description('print the keys, in no order; with a prefix only those that begin with it')
-    .addOption(prefixOption('only keys that begin with this, like the argument'))
+    .description('list all keys, or those with a prefix, in no particular order')
+    .addOption(prefixOption('only keys with this prefix, like the argument'))
     .option('--groups', 'print the groups that have rows, instead of the keys')
     .option('--partition <p>', 'only this partition', integer)
-    .option('--limit <n>', 'stop after this many', integer)
+    .option('--limit <n>', 'stop after this many results', integer)
     .action((prefix: string | undefined, flags: ScanFlags) => {
       const typed = [prefix ?? [], flags.prefix ?? []].flat();
       return withClient(flags, (client) => scan(client, typed.length > 0 ? typed : [''], flags));

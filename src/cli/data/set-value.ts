@@ -27,11 +27,15 @@ export const addSetValueCommand = (set: Command): void => {
     );
   const command = set.command('string', { isDefault: true }).argument('<key>').argument('[value]');
   withConnection(withKeyOrRow(command), example, 'set string list milk')
-    .description('overwrite a key of any type; the word "string" may be left out')
-    .option('--file <file>', 'take the value from this file, byte for byte; - is stdin')
-    .option('--ttl <duration>', 'expire the key after this time: 30m, 2h')
-    .option('--w <w>', 'replicas that must acknowledge the write', integer)
-    .option('--dw <dw>', 'replicas that must have the write on disk', integer)
+    .description('overwrite a key of any type; the word "string" is optional')
+    .option('--file <file>', 'read the value from this file, byte for byte; - is stdin')
+    .option('--ttl <duration>', 'TTL of the key: 30m, 2h')
+    .option('--w <w>', 'write quorum: number of replicas that must acknowledge', integer)
+    .option(
+      '--dw <dw>',
+      'durable write quorum: number of replicas that must commit to disk',
+      integer,
+    )
     .addOption(scopeOption())
     .allowExcessArguments()
     .addOption(new Option('--if-absent').hideHelp())

@@ -20,7 +20,7 @@ type ShellFlags = ConnectionFlags & { readonly history?: string };
 
 export const addShellCommand = (program: Command): void => {
   withConnection(program.command('shell'), "shell\n  > db.put('cart:alice', 'milk')")
-    .description('open a JavaScript prompt with the connected client as `db`; Tab completes')
+    .description('open a JavaScript REPL with tab completion and a connected client as `db`')
     .option('--history <file>', 'history file (default: ~/.coterie_history)')
     .action((flags: ShellFlags) => withClient(flags, (client) => converse(client, flags)));
 };

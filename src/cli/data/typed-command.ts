@@ -24,19 +24,27 @@ export type Target = {
 
 export const reading = (command: Command, ...examples: readonly string[]): Command =>
   withKeyOrRow(withConnection(command, ...examples))
-    .option('--r <r>', 'replicas that must answer, even while owners are down', integer)
+    .option(
+      '--r <r>',
+      'read quorum: number of replicas that must respond, even while some are down',
+      integer,
+    )
     .addOption(scopeOption());
 
 export const changing = (command: Command, ...examples: readonly string[]): Command =>
   reading(command, ...examples)
-    .option('--w <w>', 'replicas that must acknowledge the change', integer)
-    .option('--dw <dw>', 'replicas that must have the change on disk', integer)
+    .option('--w <w>', 'write quorum: number of replicas that must acknowledge', integer)
+    .option(
+      '--dw <dw>',
+      'durable write quorum: number of replicas that must commit to disk',
+      integer,
+    )
     .option(
       '--ttl <duration>',
-      'expire the key after this time, unless it has an expiry: 30m, 2h, or ms',
+      'set this TTL unless the key already has one: 30m, 2h, or a number of milliseconds',
       timeToLive,
     )
-    .option('--renew', 'start the time of --ttl anew');
+    .option('--renew', 'apply --ttl even if the key already has a TTL');
 
 export const on = (
   text: string,
@@ -75,7 +83,7 @@ export const printValue = (value: Uint8Array | undefined, { json }: TypedFlags):
 /** As `coterie get`, but only for keys of the type that `parent` is named after. */
 export const addListCommand = (parent: Command, example: string, what: string): void => {
   reading(parent.command('list').argument('<key>'), example)
-    .description(`print ${what}, one a line; exit 1 if there are none`)
+    .description(`print ${what}, one per line; exit 1 if there are none`)
     .action((text: string, flags: TypedFlags) =>
       on(text, flags, async ({ client, key }) => {
         const read = await client.get(key, { r: flags.r, scope: flags.scope, typed: true });

@@ -19,7 +19,7 @@ import type { Target, TypedFlags } from './typed-command.ts';
 export const addTypedKeyCommands = (program: Command): void => {
   const examples = ['increment visits', 'increment stock:7 -3', 'increment limit:alice --ttl 1m'];
   changing(program.command('increment').argument('<key>').argument('[by]', BY, amount), ...examples)
-    .description('add to a counter, and print its new total')
+    .description('increment a counter, and print its new value')
     .action((key: string, by: bigint | undefined, flags: TypedFlags) =>
       on(key, flags, async ({ client, key: name, options }) => {
         printTotal(await client.increment(name, by ?? 1n, options), flags);
@@ -27,10 +27,10 @@ export const addTypedKeyCommands = (program: Command): void => {
     );
   const set = program
     .command('set')
-    .description('overwrite a key with a value; or change and read a set');
+    .description('overwrite a key with a value, or read and modify a set');
   addSetValueCommand(set);
   addSetCommands(set);
-  addMapCommands(program.command('map').description('change and read a map of fields'));
+  addMapCommands(program.command('map').description('read and modify a map (a Redis hash)'));
 };
 
 const addSetCommands = (set: Command): void => {
@@ -44,14 +44,14 @@ const addSetCommands = (set: Command): void => {
       }),
     );
   changing(members('remove').alias('delete'), 'set delete online bob')
-    .description('remove members, and print how many there were')
+    .description('remove members, and print how many were removed')
     .action((key: string, texts: string[], flags: TypedFlags) =>
       on(key, flags, async (target) => {
         printCount('removed', await setOf(target).delete(...allFrom(texts, flags)), flags);
       }),
     );
   reading(set.command('has').argument('<key>').argument('<member>'), 'set has online alice')
-    .description('print whether it is a member; exit 1 if it is not')
+    .description('print whether the set contains a member; exit 1 if it does not')
     .action((key: string, member: string, flags: TypedFlags) =>
       on(key, flags, async (target) => {
         const has = await setOf(target).has(keyFrom(member, flags));
@@ -78,7 +78,7 @@ const addMapCommands = (map: Command): void => {
       });
     });
   changing(keyed('remove').alias('delete').argument('<fields...>'), 'map delete user:7 theme')
-    .description('remove fields, and print how many there were')
+    .description('remove fields, and print how many were removed')
     .action((key: string, texts: string[], flags: TypedFlags) =>
       on(key, flags, async (target) => {
         printCount('removed', await mapOf(target).delete(...allFrom(texts, flags)), flags);
@@ -86,7 +86,7 @@ const addMapCommands = (map: Command): void => {
     );
   const increment = keyed('increment').argument('<field>').argument('[by]', BY, amount);
   changing(increment, 'map increment user:7 logins')
-    .description('add to a field that is a counter, and print its new total')
+    .description('increment a counter field, and print its new value')
     .action((key: string, field: string, by: bigint | undefined, flags: TypedFlags) =>
       on(key, flags, async (target) => {
         printTotal(await mapOf(target).increment(keyFrom(field, flags), by ?? 1n), flags);
@@ -105,7 +105,7 @@ const addMapCommands = (map: Command): void => {
   addListCommand(map, 'map list user:7 --json', 'the fields with their values');
 };
 
-const BY = 'an integer of 64 bits, negative to subtract (default: 1)';
+const BY = 'a 64-bit integer, negative to decrement (default: 1)';
 
 const amount = (text: string): bigint => {
   if (/^[-+]?\d+$/.test(text)) return BigInt(text);

@@ -37,10 +37,13 @@ export const addWatchCommand = (program: Command): void => {
     .argument('<key>')
     .option('--group', 'all rows of the group <key>, or those within --from, --to and --prefix');
   withConnection(withBounds(command), ...examples)
-    .description('print a line for the present state and for each newer one, until interrupted')
-    .option('--r <r>', 'replicas that must answer the first read', integer)
-    .option('--strict', 'count only the owners of the key, not fallback nodes')
-    .option('--no-degraded', 'fail rather than begin with one owner while the others are down')
+    .description('print the current state and each newer one, one per line, until interrupted')
+    .option('--r <r>', 'read quorum of the initial read', integer)
+    .option('--strict', "strict quorum: count only the key's owners, not fallback nodes")
+    .option(
+      '--no-degraded',
+      'fail instead of starting from a single replica while the others are down',
+    )
     .action((key: string, flags: WatchFlags) => {
       checkFlags(flags);
       if (flags.group === true) checkHasGroups(flags);

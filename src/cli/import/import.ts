@@ -50,7 +50,7 @@ export const addImportCommand = (program: Command): void => {
     "import --from rediss://cache.example:6380/1 --db 1 --match 'sess:*'",
   )
     .description(
-      'copy the strings and collections of a running Redis, replacing keys of the same name',
+      'import strings and collections from a running Redis, replacing keys of the same name',
     )
     .requiredOption(
       '--from <url>',

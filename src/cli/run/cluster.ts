@@ -44,19 +44,22 @@ const SITE_DELAY_MS_MAX = 1000;
 export const addClusterCommand = (program: Command): void => {
   program
     .command('cluster')
-    .description('run a cluster of real processes on this machine until Ctrl-C')
-    .option('--nodes <count>', 'how many nodes', integer, 3)
+    .description('run a local cluster, one process per node, until Ctrl-C')
+    .option('--nodes <count>', 'number of nodes', integer, 3)
     .addOption(
-      new Option('--sites <sites>', 'several sites, each with so many nodes: eu=3,us=3')
+      new Option('--sites <sites>', 'sites (data centres) and their node counts: eu=3,us=3')
         .argParser(siteOfEachNode)
         .conflicts('nodes'),
     )
-    .option('--site-delay <duration>', 'delay between sites, one way', durationIn('ms'))
+    .option('--site-delay <duration>', 'one-way latency between sites', durationIn('ms'))
     .option('--strong <prefixes>', 'key prefixes that are linearizable: lock:,user:', collect)
-    .option('--strong-site <site>', 'their home site (default: the first of --sites)')
-    .option('--data <dir>', 'data directory; each node gets a folder in it', 'data')
+    .option(
+      '--strong-site <site>',
+      'home site of the strong prefixes (default: the first of --sites)',
+    )
+    .option('--data <dir>', 'data directory, with a subdirectory per node', 'data')
     .option('--port <port>', 'client port of the first node; 0 picks free ones', integer, 7400)
-    .option('--memory <bytes>', 'memory that each node may use, such as 512MiB')
+    .option('--memory <bytes>', 'memory budget per node, such as 512MiB')
     .option('--log-level <level>', 'debug, info, warn, error, silent', oneOf(LOG_LEVELS), 'info')
     .option(
       '--allow-faults',

@@ -25,7 +25,7 @@ export const addInspectCommand = (program: Command): void => {
   program
     .command('inspect [file]')
     .description(
-      "replay a recording (of simulate --inspect, or exported from the page) in a browser, or show a node in Stately's inspector",
+      "replay a recording (from simulate --inspect, or exported from the inspector) in a browser, or show a node in Stately's inspector",
     )
     .addOption(
       new Option('--port <port>', 'port on 127.0.0.1; 0 picks a free one')
@@ -43,12 +43,12 @@ export const addInspectCommand = (program: Command): void => {
     )
     .option(
       '--sample <count>',
-      'send one in so many requests; 0: none (default: 100, or 1 if the node has --allow-faults)',
+      'sample one in this many requests, or none with 0 (default: 100, or 1 if the node has --allow-faults)',
       integer,
     )
     .option(
       '--token-file <file>',
-      "file with an admin's token (or the token itself in COTERIE_TOKEN)",
+      'file with an admin token (or the token itself in COTERIE_TOKEN)',
     )
     .addHelpText(
       'after',

@@ -81,21 +81,27 @@ const ENDLESS = 100_000_000;
 export const addSimulateCommand = (program: Command): void => {
   program
     .command('simulate')
-    .description('run simulated clusters under faults and check that every guarantee holds')
+    .description(
+      'run deterministic cluster simulations with fault injection, and check every guarantee',
+    )
     .option('--seed <seed>', 'run only this seed; a seed always gives the same run', integer)
     .option('--runs <count>', 'number of runs, each with its own seed', integer, 100)
     .option('--minutes <minutes>', 'run seeds for this long', durationIn('minutes'))
     .option('--from <seed>', 'the first seed (default: random)', integer)
-    .option('--nodes <count>', 'nodes at the start (default: 3 to 7, by seed)', integer)
-    .option('--n <count>', 'copies of each key at first (default: 1 to 5, by seed)', integer)
-    .option('--keys <count>', 'keys (default: 4 to 11, by seed)', integer)
-    .option('--clients <count>', 'clients at once (default: 6 to 14, by seed)', integer)
-    .option('--operations <count>', 'operations of a run', integer)
-    .option('--faults <mix>', 'all, none, or kinds separated by commas', 'all')
-    .option('--sites', 'several sites in every run (default: in one of five)')
-    .option('--no-sites', 'one site in every run')
-    .option('--strong', 'strong keys in every run (default: in one of five)')
-    .option('--no-strong', 'strong keys in no run')
+    .option('--nodes <count>', 'initial number of nodes (default: 3 to 7, by seed)', integer)
+    .option('--n <count>', 'initial replication factor (default: 1 to 5, by seed)', integer)
+    .option('--keys <count>', 'number of keys (default: 4 to 11, by seed)', integer)
+    .option(
+      '--clients <count>',
+      'number of concurrent clients (default: 6 to 14, by seed)',
+      integer,
+    )
+    .option('--operations <count>', 'number of operations per run', integer)
+    .option('--faults <mix>', 'all, none, or a comma-separated list of fault kinds', 'all')
+    .option('--sites', 'use multiple sites in every run (default: one run in five)')
+    .option('--no-sites', 'use a single site in every run')
+    .option('--strong', 'use strong keys in every run (default: one run in five)')
+    .option('--no-strong', 'never use strong keys')
     .option('--limits <which>', 'roomy or tiny: size limits for version vectors and put ids')
     .option(
       '--only-strikes <numbers>',
@@ -104,9 +110,9 @@ export const addSimulateCommand = (program: Command): void => {
     .option('--only-operations <numbers>', 'only these operations')
     .option('--jobs <count>', 'processes to run in parallel (default: one per core)', integer)
     .option('--no-shrink', 'do not reduce a failing run to a smaller one')
-    .option('--trace', 'print what happened, line by line')
+    .option('--trace', 'print a trace of the run, one event per line')
     .option('--digests', 'print digests of each transcript, and of its frames and stored bytes')
-    .option('--inspect [file]', "record the run of one seed for the inspector's page")
+    .option('--inspect [file]', 'record the run of one seed for replay in the inspector')
     .option('--json', 'print the totals as JSON')
     .option(
       '--merge <file>',

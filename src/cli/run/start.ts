@@ -18,7 +18,7 @@ import { onStopSignals } from '../shared/signals.ts';
 
 export const addStartCommand = (program: Command): void => {
   withSettings(program.command('start'))
-    .description('run one node until SIGINT or SIGTERM')
+    .description('run a node; SIGINT or SIGTERM starts a graceful shutdown')
     .addHelpText('after', '\nExample:\n  coterie start --id a --data ./a --bootstrap a\n')
     .action(async (_: unknown, command: Command) => {
       const options = optionsFrom(settingsOf(command));

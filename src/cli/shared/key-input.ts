@@ -25,7 +25,10 @@ export const withKey = (command: Command): Command =>
 export const withGroup = (command: Command): Command =>
   withKey(command).option('--parts', 'sort keys are the parts of a sortKey(): 2030-01-31,alice,7');
 
-export const withDatabase = (command: Command, what = 'the database, as in a Redis URL'): Command =>
+export const withDatabase = (
+  command: Command,
+  what = 'the database number, as in a Redis URL',
+): Command =>
   command.option('--db <n>', `${what}: 0 to ${DATABASE_COUNT - 1} (default: 0)`, databaseFrom);
 
 export const databaseFrom = (text: string): number => {

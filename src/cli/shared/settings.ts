@@ -21,7 +21,7 @@ export const withSettings = (command: Command): Command => {
   for (const setting of SETTINGS) command.addOption(optionOf(setting));
   return command.addHelpText(
     'after',
-    '\nMore settings, each also a flag, an environment variable and a key of the file: see coterie config.',
+    '\nRun coterie config for more settings. Each is available as a flag, an environment variable and a key in the JSON file.',
   );
 };
 

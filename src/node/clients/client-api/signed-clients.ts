@@ -157,7 +157,7 @@ export class SignedClients {
       ),
       counter(
         'coterie_signed_refusals_total',
-        'Signed tokens that were not valid, and connections or requests refused at a limit of their subject or issuer.',
+        'Invalid signed tokens, and connections or requests rejected by a per-subject or per-issuer limit.',
         Object.entries(this.#refusals).map(([reason, value]) => ({ labels: { reason }, value })),
       ),
       byBudget(

@@ -70,7 +70,7 @@ export const peerLinks = ({
       return [
         total(
           'coterie_peer_mail_dropped_total',
-          'Messages to other nodes that were dropped because the link was down or full.',
+          'Messages to peers that were dropped because the link was down or its send queue was full.',
           peers.dropped,
         ),
         counter(

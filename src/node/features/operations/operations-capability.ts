@@ -61,17 +61,17 @@ export const operating = (dependencies: Dependencies): Capability => {
     metrics: () => [
       one(
         'coterie_sliced_work_waiting',
-        'Long requests and busy connections that wait for a later turn of the event loop.',
+        'Long-running requests and busy connections deferred to a later event-loop iteration.',
         turns.waiting,
       ),
       one(
         'coterie_operations_held',
-        'Operations on typed keys that wait here, mostly for an owner that does not answer.',
+        'Operations on typed keys that are queued on this node, mostly for an unresponsive owner.',
         open.heldCount,
       ),
       total(
         'coterie_operations_applied_total',
-        'Operations on typed keys that this node has applied as their first owner in reach.',
+        'Operations on typed keys (CRDTs) that this node has applied as their first reachable owner.',
         operations.rounds.counts.operations,
       ),
       total(

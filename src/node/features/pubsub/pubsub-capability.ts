@@ -102,22 +102,22 @@ export const pubsub = (dependencies: Dependencies): Capability => {
       ),
       one(
         'coterie_pubsub_unread_bytes',
-        'Memory of the messages that wait for subscribers at this node, each counted once.',
+        'Memory used by messages queued for subscribers on this node, each counted once.',
         mailboxes.bytes,
       ),
       total(
         'coterie_pubsub_deliveries_total',
-        'Messages given to subscribers at this node.',
+        'Messages delivered to subscribers on this node.',
         router.deliveries,
       ),
       counter(
         'coterie_pubsub_copies_total',
-        'Messages for other nodes: sent, lost because the node was unreachable, or dropped because it was too far behind.',
+        'Pub/sub messages for other nodes: sent, lost because the node was unreachable, or dropped because it was too far behind.',
         Object.entries(budgets.copies).map(([outcome, value]) => ({ labels: { outcome }, value })),
       ),
       total(
         'coterie_pubsub_slow_subscribers_total',
-        'Subscriptions ended for too many unread messages, apart from those of the Redis port.',
+        'Subscriptions closed for too many unread messages, excluding those on the Redis port.',
         slowSubscribers,
       ),
     ],

@@ -28,7 +28,7 @@ export const siteLinkMetrics = (
 ): readonly Metric[] => [
   gauge(
     'coterie_site_behind_seconds',
-    'Upper bound of the age of writes that have yet to come from another site; +Inf until this node has compared with it.',
+    'Upper bound on the replication lag from another site; +Inf until this node has compared data with that site.',
     links.map(({ site, behindMs = Infinity }) => ({
       labels: { from: site, to: own },
       value: behindMs / 1000,

@@ -142,12 +142,12 @@ export const strongKeysCapability = (dependencies: StrongDependencies): Capabili
       return [
         total(
           'coterie_strong_rounds_total',
-          'Rounds of consensus on strong keys that this node has proposed.',
+          'Consensus rounds on strong keys that this node has proposed.',
           rounds,
         ),
         total(
           'coterie_strong_rounds_failed_total',
-          'Rounds of consensus that got no majority, or were preempted by another proposer.',
+          'Consensus rounds that reached no majority, or were preempted by another proposer.',
           failed,
         ),
         total(
@@ -157,12 +157,12 @@ export const strongKeysCapability = (dependencies: StrongDependencies): Capabili
         ),
         one(
           'coterie_strong_shards_unavailable',
-          'Partitions whose strong keys have no majority of acceptors in reach of this node.',
+          'Partitions for whose strong keys this node cannot reach a majority of acceptors.',
           unavailable(),
         ),
         one(
           'coterie_strong_votes_missing',
-          'Owned partitions on whose strong keys this node cannot vote yet, as after a change of its disk.',
+          'Owned partitions on whose strong keys this node cannot vote yet, for example after a disk replacement.',
           shards.withoutVote.length,
         ),
       ];

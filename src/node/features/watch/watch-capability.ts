@@ -47,13 +47,13 @@ export const watching = (dependencies: WatchesDependencies): Capability => {
         ),
         total(
           'coterie_watch_notifications_total',
-          'Changes of records that this node, as an owner, has told to nodes with watchers.',
+          'Change notifications that this node, as an owner, has sent to nodes with watchers.',
           publisher.notified,
         ),
         total('coterie_watch_states_total', 'States of keys and rows sent to watchers.', sent),
         counter(
           'coterie_watches_lost_total',
-          'Watches that this node ended, so that their clients had to start over: the owner that it read from was lost, the other owners went out of reach or came back, the client was too slow, the clock was put back, or the node was stopping.',
+          'Watches that this node closed, forcing their clients to restart them: the source replica was lost, the other replicas became unreachable or recovered, the client was too slow, the clock moved backwards, or the node was shutting down.',
           Object.entries(watches.lost).map(([cause, value]) => ({ labels: { cause }, value })),
         ),
       ];

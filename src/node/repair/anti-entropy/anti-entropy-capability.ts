@@ -120,17 +120,17 @@ export const antiEntropy = (dependencies: Dependencies): Capability => {
 const metricsOf = (reports: readonly ExchangeReport[]): readonly Metric[] => [
   counter(
     'coterie_exchanges_total',
-    'Merkle tree comparisons begun with a peer.',
+    'Anti-entropy exchanges (Merkle tree comparisons) started with a peer.',
     reports.map(({ peer, exchanges }) => ({ labels: { peer }, value: exchanges })),
   ),
   counter(
     'coterie_exchanges_abandoned_total',
-    'Merkle tree comparisons that broke off before their end.',
+    'Anti-entropy exchanges that were aborted.',
     reports.map(({ peer, abandoned }) => ({ labels: { peer }, value: abandoned })),
   ),
   counter(
     'coterie_repaired_records_total',
-    'Records that differed from a peer, and were pulled from it or pushed to it.',
+    'Records that anti-entropy pulled from or pushed to a peer because they differed.',
     reports.flatMap(({ peer, pulled, pushed }) => [
       { labels: { peer, way: 'pulled' }, value: pulled },
       { labels: { peer, way: 'pushed' }, value: pushed },
@@ -138,7 +138,7 @@ const metricsOf = (reports: readonly ExchangeReport[]): readonly Metric[] => [
   ),
   gauge(
     'coterie_exchange_equal_age_seconds',
-    'Time since a comparison with a peer last ended with nothing left to repair.',
+    'Time since an anti-entropy exchange with a peer last ended with nothing left to repair.',
     reports.flatMap(({ peer, equalSinceMs }) =>
       equalSinceMs === undefined ? [] : [{ labels: { peer }, value: equalSinceMs / 1000 }],
     ),

@@ -54,7 +54,7 @@ export const behindMetric = (self: NodeId, reports: readonly BehindReport[]): Me
   const ages = new Map([[self, 0], ...reports.map(({ node, forMs }) => [node, forMs] as const)]);
   return gauge(
     'coterie_owner_behind_seconds',
-    'How long this node, or an owner that it reports, has been waiting to catch up with its co-owners.',
+    'How long this node, or a replica that it reports on, has been waiting to catch up with the other replicas.',
     [...ages].map(([owner, forMs]) => ({ labels: { owner }, value: forMs / 1000 })),
   );
 };

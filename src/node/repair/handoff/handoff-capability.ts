@@ -45,17 +45,17 @@ export const handoff = (dependencies: Dependencies): Capability => {
       return [
         gauge(
           'coterie_hints',
-          'Writes that this node keeps for a node that missed them.',
+          'Hinted handoff backlog: writes that this node stores for a node that missed them.',
           hints.map(({ target, count }) => ({ labels: { target }, value: count })),
         ),
         gauge(
           'coterie_hint_oldest_age_seconds',
-          'Age of the oldest hint kept for a node.',
+          'Age of the oldest hint that awaits hinted handoff to a node.',
           hints.map(({ target, oldestMs }) => ({ labels: { target }, value: oldestMs / 1000 })),
         ),
         counter(
           'coterie_hints_refused_total',
-          'Writes that a node missed, and for which this node had no room to keep a hint.',
+          'Writes that a node missed, and for which this node had no capacity to store a hint.',
           [...behind.refusedHints].map(([target, value]) => ({ labels: { target }, value })),
         ),
       ];

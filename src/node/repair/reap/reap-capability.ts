@@ -83,12 +83,12 @@ export const reap = (dependencies: Dependencies): Capability => {
         ),
         total(
           'coterie_expired_keys_removed_total',
-          'Expired typed keys that this node has deleted for all owners, to free their bytes.',
+          'Expired typed keys (CRDTs) that this node has deleted on all replicas to free disk space.',
           keys.removed,
         ),
         gauge(
           'coterie_dead_keys',
-          'Deleted or expired keys on this node. They are counted only while reaping is blocked.',
+          'Deleted or expired keys on this node. They are counted only while tombstone purging is blocked.',
           dead === undefined ? [] : [{ labels: {}, value: dead.count }],
         ),
       ];

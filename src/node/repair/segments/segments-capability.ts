@@ -42,7 +42,7 @@ export const segmentExchange = ({
   metrics: () => [
     counter(
       'coterie_segment_fetches_total',
-      'Messages and reads that waited for segments of a large collection, by whether all came.',
+      'Messages and reads that waited for segments of a large collection, by whether all arrived.',
       (['complete', 'failed'] as const).map((outcome) => ({
         labels: { outcome },
         value: segmentFetches.counts[outcome],
@@ -50,12 +50,12 @@ export const segmentExchange = ({
     ),
     total(
       'coterie_segment_fetched_bytes_total',
-      'Bytes of segments that this node had to ask other nodes for.',
+      'Bytes of segments fetched from other nodes.',
       segmentFetches.counts.bytes,
     ),
     one(
       'coterie_segment_cache_bytes',
-      'Memory taken by cached segments; it grows up to collections.cacheBytes.',
+      'Memory used by cached segments; it grows up to collections.cacheBytes.',
       store.segments.cacheBytes,
     ),
   ],

@@ -60,7 +60,7 @@ export const streaming = (dependencies: Dependencies): Capability => {
 const metricsOf = ({ bytes, records, bytesLeft = 0 }: StreamReport): readonly Metric[] => [
   total(
     'coterie_streamed_bytes_total',
-    'Bytes received in streams, which fill partitions or catch up with a co-owner.',
+    'Bytes received by streaming, to fill partitions or catch up with another replica.',
     bytes,
   ),
   total('coterie_streamed_records_total', 'Records received in streams.', records),

@@ -118,7 +118,7 @@ export const transferSummary = (sources: Sources): Status['transfers'] => {
 export const transferMetrics = ({ ring, transfers }: Sources): readonly Metric[] => [
   gauge(
     'coterie_partitions_moving',
-    'Partitions that this node is receiving (arriving), holds without owning them (departing), or that move anywhere in the cluster.',
+    'Partitions being rebalanced: inbound (arriving), stored here but not owned (departing), or anywhere in the cluster.',
     [
       { labels: { part: 'arriving' }, value: ring.arriving().length },
       { labels: { part: 'departing' }, value: transfers.departing().length },
@@ -127,7 +127,7 @@ export const transferMetrics = ({ ring, transfers }: Sources): readonly Metric[]
   ),
   total(
     'coterie_transferred_records_total',
-    'Records handed to their owners and deleted here.',
+    'Records transferred to their owners by rebalancing, and deleted locally.',
     transfers.given,
   ),
 ];

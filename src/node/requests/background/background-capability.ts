@@ -30,10 +30,10 @@ const metricsOf = ({
   readP99Ms,
   writeP99Ms,
 }: AdmissionReport): readonly Metric[] => [
-  one('coterie_background_slices', 'Percent of the time that background work may take.', slices),
+  one('coterie_background_slices', 'Percentage of time that background work may use.', slices),
   counter(
     'coterie_background_seconds_total',
-    'Time that each background task spent working or resting.',
+    'Time that each background task spent working or paused.',
     tasks.flatMap(({ task, workedMs, restedMs }) => [
       { labels: { task, spent: 'working' }, value: workedMs / 1000 },
       { labels: { task, spent: 'resting' }, value: restedMs / 1000 },
@@ -41,7 +41,7 @@ const metricsOf = ({
   ),
   gauge(
     'coterie_foreground_p99_seconds',
-    "p99 of clients' requests in the last minute; background work slows down when it rises.",
+    'p99 latency of client requests in the last minute; background work is throttled when it rises.',
     Object.entries({ read: readP99Ms, write: writeP99Ms }).flatMap(([op, ms]) =>
       ms === undefined ? [] : [{ labels: { op }, value: ms / 1000 }],
     ),

@@ -72,15 +72,15 @@ export const coordinator = (dependencies: Dependencies): Capability => {
           'Requests that this node coordinates, including answered ones that still wait for replicas.',
           nursery.alive,
         ),
-        one('coterie_requests_waiting', 'Requests that are not answered yet.', router.waiting),
+        one('coterie_requests_waiting', 'Requests in flight.', router.waiting),
         one(
           'coterie_requests_waiting_limit',
-          'How many requests may wait before more are queued or refused as OVERLOADED; it falls while the event loop is late.',
+          'Adaptive limit on in-flight requests, above which requests are queued or rejected with OVERLOADED; it falls while the event loop lags.',
           router.room,
         ),
         one(
           'coterie_requests_queued',
-          'Requests that are queued until the node has room to begin them.',
+          'Requests queued until the node has the capacity to start them.',
           dependencies.line.size,
         ),
         total(
@@ -95,7 +95,7 @@ export const coordinator = (dependencies: Dependencies): Capability => {
         ),
         total(
           'coterie_read_repairs_total',
-          'Records sent to replicas that a read found out of date.',
+          'Read repairs: records sent to replicas that a read found stale.',
           sent,
         ),
         total(

@@ -48,10 +48,14 @@ export const memoryUse = (dependencies: Dependencies): Capability => {
     metrics: () => {
       const { budgetBytes, residentBytes, uses, clientsBytesMax, cuts } = report();
       return [
-        one('coterie_memory_budget_bytes', 'The setting memory; 0 without one.', budgetBytes),
+        one(
+          'coterie_memory_budget_bytes',
+          'Memory budget (the memory setting); 0 if there is none.',
+          budgetBytes,
+        ),
         one(
           'coterie_memory_resident_bytes',
-          'Resident memory of the process; on Linux without the pages of files.',
+          'Resident memory of the process; on Linux, excluding file-backed pages.',
           residentBytes,
         ),
         gauge(
@@ -61,7 +65,7 @@ export const memoryUse = (dependencies: Dependencies): Capability => {
         ),
         one(
           'coterie_memory_clients_max_bytes',
-          'The most that all clients together may hold.',
+          'Memory limit for all clients combined.',
           clientsBytesMax,
         ),
         total(
@@ -71,7 +75,7 @@ export const memoryUse = (dependencies: Dependencies): Capability => {
         ),
         total(
           'coterie_memory_cuts_total',
-          'Connections, subscriptions and watches that were ended because all clients together held too much.',
+          'Connections, subscriptions and watches closed because total client memory was too high.',
           cuts,
         ),
       ];

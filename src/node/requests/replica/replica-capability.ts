@@ -81,7 +81,7 @@ export const replication = (dependencies: Dependencies): Capability => {
     metrics: () => [
       one(
         'coterie_partitions_incomplete',
-        'Owned partitions that are being rebuilt; until then other owners answer their reads.',
+        'Owned partitions that are being rebuilt; other replicas serve their reads meanwhile.',
         completeness.missing().length,
       ),
     ],

@@ -26,17 +26,17 @@ export const LIMITS = {
     logBytes: bytes(
       40 * MiB,
       [MiB, GiB],
-      'Size of the write log at which its records are moved to their places. They take up to twice as much memory. Lower values cost more CPU for each write.',
+      'Write log size at which logged records are checkpointed to their sorted positions. The records use up to twice this much memory. Lower values cost more CPU per write.',
     ),
     hintsMax: count(
       1_000_000,
       [0, 1e9],
-      'Most hints (writes kept for an unreachable node) that this node stores. At the limit it refuses new hints and keeps the old ones.',
+      'Maximum number of hints (writes for an unreachable node) that this node stores for hinted handoff. At the limit, it rejects new hints and keeps the old ones.',
     ),
     freeBytesMin: bytes(
       64 * MiB,
       [0, 1024 * GiB],
-      'Free space, on the disk and inside the data file, below which the node leaves puts to others. Deletes work until a quarter of this (at most 16 MiB) is left on the disk.',
+      'Minimum free disk space, including free pages in the data file. Below it, the node forwards puts to other nodes. Deletes work until a quarter of this (at most 16 MiB) is left on the disk.',
     ),
     rowCacheBytes: bytes(
       64 * MiB,
@@ -56,23 +56,23 @@ export const LIMITS = {
     siblingsMax: count(
       64,
       [1, 1024],
-      'Most siblings (concurrent values) of one key. A put that would add more is refused; merging replicas may exceed the limit.',
+      'Maximum number of siblings (concurrent values) of one key. A put that would add more is refused; merging replicas may exceed the limit.',
     ),
     recordBytesMax: bytes(
       4 * MiB,
       [1024, 16 * MiB],
-      'Largest total size of all siblings of one key. A put that would exceed it is refused.',
+      'Maximum total size of all siblings of one key. A put that would exceed it is refused.',
     ),
     record: {
       vectorEntriesMax: count(
         RECORD_LIMITS.vectorEntriesMax,
         [8, 1024],
-        "Most writers in a key's version vector; must be equal on all nodes. With lower values, a stale replica may bring back overwritten values as siblings.",
+        "Maximum number of writers in a key's version vector (vector clock); must be equal on all nodes. With lower values, a stale replica may bring back overwritten values as siblings.",
       ),
       seenPutsMax: count(
         RECORD_LIMITS.seenPutsMax,
         [4, 1024],
-        'Put ids kept per key to recognise retries; must be equal on all nodes. With lower values, a late retry may add a sibling.',
+        'Put ids kept per key to deduplicate retries; must be equal on all nodes. With lower values, a late retry may add a sibling.',
       ),
     },
   },
@@ -80,23 +80,27 @@ export const LIMITS = {
     clientFrameBytesMax: bytes(
       2 * MiB,
       [4096, 64 * MiB],
-      'Largest message from a client, including its value, key and contexts.',
+      'Maximum size of a message from a client, including its value, key and contexts.',
     ),
     peerFrameBytesMax: bytes(
       32 * MiB,
       [2 * MiB, 256 * MiB],
-      'Largest message from another node. It must fit a batch (`hintBatchBytesMax`) plus three times `replica.recordBytesMax`.',
+      'Maximum size of a message from another node. It must fit a batch (`hintBatchBytesMax`) plus three times `replica.recordBytesMax`.',
     ),
-    fragmentsMax: count(1024, [1, 1_000_000], 'Most WebSocket fragments in one message.'),
+    fragmentsMax: count(
+      1024,
+      [1, 1_000_000],
+      'Maximum number of WebSocket fragments in one message.',
+    ),
     pingsPerSecondMax: count(
       50,
       [1, 100_000],
-      'Most pings and unsolicited pongs a second on one connection. A client that sends more is disconnected with code 4429.',
+      'Maximum number of pings and unsolicited pongs per second on one connection. A client that sends more is disconnected with code 4429.',
     ),
     connectionsMax: count(
       10_000,
       [1, 1_000_000],
-      'Most open connections, of clients and nodes together. Further ones are closed at once.',
+      'Connection limit, for clients and nodes combined. Further connections are closed immediately.',
     ),
     handshakeTimeoutMs: ms(
       5000,
@@ -116,51 +120,51 @@ export const LIMITS = {
     siteDelayMs: ms(
       0,
       [0, 1000],
-      'For test clusters: holds back every message from a node of another site by this much, as distance would.',
+      'For test clusters: latency added to every message from a node in another site.',
     ),
   },
   coordinatorsMax: count(
     4096,
     [1, 1_000_000],
-    'Most requests that this node coordinates at once. Further ones wait briefly, or fail with `OVERLOADED`.',
+    'Maximum number of requests that this node coordinates concurrently. Further requests queue briefly, or fail with `OVERLOADED`.',
   ),
   turnStepsMax: live.count(
     500_000,
     [1, 1e9],
-    'Work that large requests may do before the node serves others; a member or field is about 100 steps. Lower values shorten the waits of small requests, and slow large ones.',
+    'Work budget of large requests per event-loop iteration (turn); a member or field costs about 100 steps. Lower values reduce the latency of small requests, and slow large ones.',
   ),
   throttle: {
     waitingMin: live.count(
       32,
       [1, 1_000_000],
-      'Requests that may be under way at this node even when it is overloaded; further ones wait briefly, or fail with `OVERLOADED`. The limit grows to what the node completes in 50 ms, up to 512.',
+      'Minimum concurrency limit: the number of requests that may be in flight even on an overloaded node. Further requests queue briefly, or fail with `OVERLOADED`. The limit grows to what the node completes in 50 ms, up to 512.',
     ),
     oneKeyMax: live.count(
       8,
       [1, 1_000_000],
-      'Most puts of one key that may wait at an overloaded node; further ones fail with `OVERLOADED`. Batched puts may instead make up half of all waiting requests. After the overload, the limit doubles each second. Reads queue instead.',
+      'Maximum number of in-flight puts per key on an overloaded node; further puts fail with `OVERLOADED`. Batched puts may instead make up half of all in-flight requests. After the overload, the limit doubles every second. Reads are queued instead.',
     ),
     lateMs: live.ms(
       25,
       [1, 10_000],
-      'Event-loop delay at which the node counts as overloaded and lets fewer requests wait.',
+      'Event-loop delay at which the node counts as overloaded and lowers its concurrency limit.',
     ),
   },
   valueBytesMax: live.bytes(
     MiB,
     [1, 16 * MiB],
-    'Largest value. Give every node the same limit. At the start it raises `replica.recordBytesMax`, `links.clientFrameBytesMax`, `links.peerFrameBytesMax` and `clientBufferBytesMax` as far as one such value needs, unless you set them. To keep several large siblings, raise `replica.recordBytesMax` too.',
+    'Maximum value size. Give every node the same limit. At startup, it raises `replica.recordBytesMax`, `links.clientFrameBytesMax`, `links.peerFrameBytesMax` and `clientBufferBytesMax` as far as one such value needs, unless you set them. To keep several large siblings, raise `replica.recordBytesMax` too.',
   ),
   collections: {
     membersMax: live.count(
       150_000,
       [10_000, 250_000],
-      'Most entries of a set, map, sorted set or list. With higher values, reading a whole one takes more memory.',
+      'Maximum number of entries in a set, map, sorted set or list. With higher values, reading a whole collection uses more memory.',
     ),
     bytesMax: live.bytes(
       8 * MiB,
       [1, 16 * MiB],
-      'Largest total size of the entries of a collection, without scores. `valueBytesMax` applies instead if it is higher.',
+      'Maximum total size of the entries of a collection, without scores. `valueBytesMax` applies instead if it is higher.',
     ),
     inlineBytesMax: live.bytes(
       16 * 1024,
@@ -173,74 +177,78 @@ export const LIMITS = {
       'Memory for segments of large collections that were recently read, received or replaced. Raise it if fetches of segments fail while the nodes are healthy.',
     ),
   },
-  inFlightMax: live.count(128, [1, 65_536], 'Most unanswered requests on one client connection.'),
+  inFlightMax: live.count(
+    128,
+    [1, 65_536],
+    'Maximum number of in-flight requests per client connection.',
+  ),
   requestsPerSecondMax: live.count(
     100_000,
     [1, 1_000_000],
-    'Most requests a second on one client connection; further ones fail with `OVERLOADED`. A token can have its own limit.',
+    'Rate limit per client connection, in requests per second; further requests fail with `OVERLOADED`. A token can have its own limit.',
   ),
   clientBufferBytesMax: live.bytes(
     32 * MiB,
     [MiB, 4 * GiB],
-    'Size of unread replies at which a client is disconnected. At half of this its requests fail with `OVERLOADED`, or sooner if all clients together near `allClientsBytesMax`.',
+    'Output buffer limit: a client with this many bytes of unread replies is disconnected. Backpressure starts at half of the limit, where its requests fail with `OVERLOADED`, or sooner if total client memory approaches `allClientsBytesMax`.',
   ),
   allClientsBytesMax: live.bytes(
     0,
     [0, 256 * GiB],
-    'Memory for the requests, unread replies and messages of all clients, on both ports. Beyond it, clients that do not read or hold most are disconnected. It is at least 3 times `clientBufferBytesMax`, and 0 means 16 times.',
+    'Memory limit for the requests, unread replies and messages of all clients, on both ports. Above it, the node disconnects clients that do not read or that use the most memory. It is at least 3 times `clientBufferBytesMax`, and 0 means 16 times.',
   ),
   watches: {
     perConnectionMax: live.count(
       16_384,
       [0, 1_000_000],
-      'Most open watches and subscriptions on one client connection. Further ones fail with `TOO_MANY_WATCHES`.',
+      'Maximum number of open watches and subscriptions on one client connection. Further ones fail with `TOO_MANY_WATCHES`.',
     ),
     perNodeMax: live.count(
       100_000,
       [0, 10_000_000],
-      'Most watches that clients have open at this node, and as many subscriptions. Further ones fail with `TOO_MANY_WATCHES`.',
+      'Maximum number of client watches on this node. The same limit applies separately to subscriptions. Further ones fail with `TOO_MANY_WATCHES`.',
     ),
     changedRowsMax: live.count(
       10_000,
       [2, 1_000_000],
-      "Most unread changes of a group's watch before it is reset. Also the most rows whose expiry it reports on time; others wait for the next sweep (`reap.intervalMs`).",
+      'Maximum number of unread changes before a group watch is reset. Also the maximum number of rows whose expiry the watch reports on time; the rest wait for the next sweep (`reap.intervalMs`).',
     ),
   },
   peerBufferBytesMax: live.bytes(
     32 * MiB,
     [MiB, 4 * GiB],
-    'Most bytes queued for another node. Further messages to that node are dropped. Pub/sub may use an eighth of it.',
+    'Send queue limit per peer. Further messages to that peer are dropped. Pub/sub may use an eighth of the queue.',
   ),
   allPeersBytesMax: live.bytes(
     0,
     [0, 64 * GiB],
-    'Most bytes queued for all other nodes together: at least twice `peerBufferBytesMax`, and 0 means no limit. Beyond it, messages are dropped for the nodes that have more than an equal share queued.',
+    'Send queue limit for all peers combined: at least twice `peerBufferBytesMax`, or 0 for no limit. Above it, messages are dropped for peers that have more than an equal share queued.',
   ),
   defaultR: live.count(
     2,
     [1, 16],
-    'Default R: how many replicas must answer a get. Capped at the number of replicas.',
+    'Default read quorum R: how many replicas must respond to a get. Capped at the replication factor.',
   ),
   defaultW: count(
     2,
     [1, 16],
-    'Default W: how many replicas must acknowledge a put. Capped at the number of replicas. It must be equal on all nodes, because rebuilding a node relies on it.',
+    'Default write quorum W: how many replicas must acknowledge a put. Capped at the replication factor. It must be equal on all nodes, because rebuilding a node relies on it.',
   ),
   defaultDw: live.count(
     1,
     [0, 16],
-    'Default DW: how many replicas must have a put on disk before it succeeds. 0 is faster, but a power cut may lose the put.',
+    'Default durable write quorum DW: how many replicas must have a put on disk before it succeeds. 0 is faster, but a power failure may lose the put.',
   ),
   requestTimeoutMs: live.ms(5000, [10, 600_000], 'Timeout for requests that do not set their own.'),
   slowRequestMs: live.ms(
     1000,
     [1, 600_000],
-    'Requests that take this long are logged, at most ten a second.',
+    'Slow log threshold. Requests that take at least this long are logged, at most ten per second.',
   ),
   patienceMs: live.ms(
     200,
     [1, 60_000],
-    'How long to wait for a replica before asking another or a fallback. Lower values cause more handoff.',
+    'How long to wait for a replica before sending a hedged request to another replica or a fallback node. Lower values cause more hinted handoff.',
   ),
   lingerMs: live.ms(
     1000,
@@ -250,17 +258,17 @@ export const LIMITS = {
   flushIntervalMs: ms(
     100,
     [1, 60_000],
-    'Longest time that a write stays only in memory when no request needs it on disk. Each wait is random, between half of this and all of it. Lower values mean more commits.',
+    'Maximum delay before a buffered write is flushed, when no request needs it on disk. Each delay is jittered between half and all of this value. Lower values mean more commits.',
   ),
   groupCommitMs: ms(
     0,
     [0, 1000],
-    'How long concurrent durable writes wait for others to share their commit; up to five times this after a slow commit. A lone write never waits. Higher values mean fewer commits and slower puts.',
+    'Group commit window: how long concurrent durable writes wait for others to share their commit; up to five times this after a slow commit. A single write never waits. Higher values mean fewer commits and slower puts.',
   ),
   hintScanIntervalMs: ms(
     1000,
     [10, HOUR_MS],
-    'Interval between checks for hints that can be delivered.',
+    'Interval at which hinted handoff checks for deliverable hints.',
   ),
   hintDeliveryTimeoutMs: ms(
     5000,
@@ -270,7 +278,7 @@ export const LIMITS = {
   hintBatchMax: live.count(
     256,
     [1, 65_536],
-    'Most hints in one batch; at most 32 to 128 while clients are active. Higher values mean fewer round trips but longer pauses at the receiver.',
+    'Maximum number of hints in one batch; at most 32 to 128 while clients are active. Higher values mean fewer round trips but longer pauses at the receiver.',
   ),
   hintBatchBytesMax: live.bytes(
     MiB / 2,
@@ -280,7 +288,7 @@ export const LIMITS = {
   readRepairsPerSecondMax: live.count(
     1000,
     [1, 1_000_000],
-    'Most read repairs a second. Anti-entropy (the background comparison of replicas) repairs the rest.',
+    'Maximum number of read repairs per second. Anti-entropy (the background comparison of replicas) repairs the rest.',
   ),
   exchangeIntervalMs: live.ms(
     10_000,
@@ -290,12 +298,12 @@ export const LIMITS = {
   siteExchangeIntervalMs: live.ms(
     5000,
     [100, 24 * HOUR_MS],
-    'Interval at which a node compares its data with one node of another site, to find writes that were lost on their way. Lower values find them sooner, and cost more bytes between sites.',
+    'Interval between anti-entropy exchanges with a node in another site, which find writes that were lost in transit. Lower values find them sooner, and use more bandwidth between sites.',
   ),
   exchangeAnswerTimeoutMs: ms(
     2000,
     [100, 600_000],
-    'How long an exchange waits for the other node before it gives up. It is tried again later.',
+    "Timeout for the peer's response in an anti-entropy exchange. The exchange is retried later.",
   ),
   exchangeRepairTimeoutMs: ms(
     10_000,
@@ -305,12 +313,12 @@ export const LIMITS = {
   lookAgainMs: ms(
     1000,
     [10, 600_000],
-    'How long a difference between replicas must last before anti-entropy repairs it. A newer one may be a write still in progress.',
+    'How long a difference between replicas must last before anti-entropy repairs it. A newer one may be a write still in flight.',
   ),
   looksMax: count(
     10_000,
     [1, 1_000_000],
-    'Most differences per peer that wait for `lookAgainMs` to pass. With more, the two nodes catch up by streams.',
+    'Maximum number of differences per peer that wait for `lookAgainMs` to pass. With more, the two nodes catch up by streaming.',
   ),
   reap: {
     scanIntervalMs: ms(
@@ -321,7 +329,7 @@ export const LIMITS = {
     intervalMs: ms(
       60_000,
       [1000, 24 * HOUR_MS],
-      'Interval between the rounds in which nodes agree to purge tombstones. Also the shortest interval between sweeps for expired values, unless the disk is running out of room.',
+      'Interval between the rounds in which nodes agree to purge tombstones. Also the shortest interval between sweeps for expired values, unless disk space is low.',
     ),
     fenceDelayMs: ms(
       30_000,
@@ -331,17 +339,17 @@ export const LIMITS = {
     batchMax: count(
       250,
       [1, 100_000],
-      'Most records that the nodes confirm for purging in one batch.',
+      'Maximum number of records that the nodes confirm for purging in one batch.',
     ),
     candidatesMax: count(
       20_000,
       [1, 10_000_000],
-      'Most records queued for purging, at about 100 bytes of memory each. The scan pauses while the queue is full.',
+      'Maximum number of records queued for purging, at about 100 bytes of memory each. The scan pauses while the queue is full.',
     ),
     expiredBytesMin: bytes(
       128,
       [0, 2 ** 30],
-      'Smallest expired typed key that is deleted early to free its bytes. Smaller ones wait to be purged, since a tombstone takes about as much room.',
+      'Minimum size at which an expired typed key (CRDT) is deleted early to free disk space. Smaller keys wait to be purged, since a tombstone is about as large.',
     ),
     pruneAtLeast: count(
       16,
@@ -352,44 +360,44 @@ export const LIMITS = {
   removedReturnMs: ms(
     7 * 24 * HOUR_MS,
     [1000, 365 * 24 * HOUR_MS],
-    'How long a removed node may still come back and hand over its data. Only time in which the members run counts. No tombstones are purged meanwhile; `coterie node remove --gone` ends the wait.',
+    "Grace period in which a removed node may return and hand off its data. Only the members' uptime counts. No tombstones are purged meanwhile; `coterie node remove --gone` ends the period.",
   ),
   repairPaceMs: live.ms(
     0,
     [0, 60_000],
-    'Shortest pause after each batch of 128 repaired or streamed keys, or 64 keys handed over. Higher values make that work slower and lighter.',
+    'Minimum pause after each batch of 128 repaired or streamed keys, or 64 keys handed over. Higher values make that work slower and lighter.',
   ),
   streams: {
     pageBytes: live.bytes(
       MiB,
       [1, 16 * MiB],
-      'Largest page of records in a stream that fills a partition. Pages are at most a quarter of this while clients are active, and smaller on a slow link.',
+      'Maximum size of a page of records in a stream that fills a partition. Pages are at most a quarter of this while clients are active, and smaller on a slow link.',
     ),
     windowPages: live.count(
       4,
       [1, 64],
-      'Most pages that this node has asked for and not yet written to disk. Higher values help on long links and take more memory.',
+      'Maximum number of pages that this node has requested and not yet written to disk. Higher values help on high-latency links and use more memory.',
     ),
     bytesPerSecondMin: live.bytes(
       8 * MiB,
       [0, 64 * GiB],
-      'Rate at which this node restores missing copies, by streams, hints or repairs, even if that slows clients. With 0, clients always come first.',
+      'Minimum throughput per second at which this node restores missing replicas by streaming, hinted handoff or repair, even if that slows clients. With 0, clients always have priority.',
     ),
     moveBytesPerSecondMin: live.bytes(
       8 * MiB,
       [0, 64 * GiB],
-      'The same for the partitions that this node takes over in a join or a leave, which have all their copies, and for the backups that it sends. It gives way while requests fail, or take over a fifth of `requestTimeoutMs`.',
+      'Minimum throughput per second for rebalancing fully replicated partitions onto this node in a join or leave, and for the backups that it sends. The minimum is suspended while requests fail or take over a fifth of `requestTimeoutMs`.',
     ),
     bytesPerSecondMax: live.bytes(
       0,
       [0, 64 * GiB],
-      'Highest rate at which this node receives streams; 0 means no limit. It overrides both of these rates.',
+      'Maximum inbound streaming throughput per second; 0 means no limit. It overrides both minimum rates.',
     ),
   },
   scrubIntervalMs: live.ms(
     24 * HOUR_MS,
     [1000, 720 * HOUR_MS],
-    'Time from the start of one scrub to that of the next, or up to a tenth less. Scrubs check every record on this node and repair damage.',
+    'Interval between the starts of two scrubs, or up to a tenth less. A scrub checks every record on this node and repairs corruption.',
   ),
   scrubPaceMs: live.ms(
     1000,
@@ -405,7 +413,7 @@ export const LIMITS = {
     slicesMin: live.count(
       4,
       [1, 100],
-      'Percentage of time that background work (handoff, repair, transfers, purging, scrubs, backups) may always use. Higher values repair faster but slow clients more.',
+      'Percentage of time that background work (hinted handoff, repair, rebalancing, purging, scrubs, backups) may always use. Higher values repair faster but slow clients more.',
     ),
     slicesStep: live.count(
       5,
@@ -415,7 +423,7 @@ export const LIMITS = {
     restMaxMs: live.ms(
       1000,
       [10, 60_000],
-      'Longest pause between two steps of a background task, however busy the node is.',
+      'Maximum pause between two steps of a background task, however busy the node is.',
     ),
   },
   admissionTickMs: ms(
@@ -426,12 +434,12 @@ export const LIMITS = {
   gossipIntervalMs: ms(
     1000,
     [10, 600_000],
-    'How often a node exchanges membership information with a random other node.',
+    'How often a node gossips membership information with a random peer.',
   ),
   detectorTickMs: ms(
     250,
     [10, 60_000],
-    'How often a node checks whether other nodes have stopped answering.',
+    'How often the failure detector checks for unresponsive peers.',
   ),
   neighbours: count(
     10,
@@ -446,7 +454,7 @@ export const LIMITS = {
   linkIdleMs: ms(
     60_000,
     [100, 24 * HOUR_MS],
-    'How long a connection to a node that is no neighbour stays open without use. The next request to that node waits for a new connection.',
+    'Idle timeout of a connection to a peer that is not a neighbour. The next request to that peer waits for a new connection.',
   ),
   suspicion: {
     unansweredMs: ms(
@@ -462,7 +470,7 @@ export const LIMITS = {
     downAfterMs: ms(
       1500,
       [20, 600_000],
-      'How long a node may be silent after a request, a ping or a new connection before it counts as down and fallback nodes take its writes. Lower values cause more hints; higher values slow failover.',
+      'Failure detector timeout: how long a node may be silent after a request, a ping or a new connection before it is marked down and fallback nodes take its writes. Lower values cause more hints; higher values slow failover.',
     ),
     slowFactor: count(
       5,
@@ -478,7 +486,7 @@ export const LIMITS = {
   asideFactor: live.count(
     5,
     [0, 1000],
-    'This node steps aside if its process, disk or network is this many times slower than that of every peer. 0 turns that off, as for a node that is far away on purpose.',
+    'This node steps aside (requests are routed around it) if its process, disk or network is this many times slower than that of every peer. 0 disables this, for example on a deliberately remote node.',
   ),
   redialMinMs: ms(
     50,
@@ -488,7 +496,7 @@ export const LIMITS = {
   redialMaxMs: ms(
     1000,
     [1, 600_000],
-    'Longest delay between attempts to reconnect to a node. It grows in proportion beyond ten peers, and while more than `neighbours` nodes are unreachable.',
+    'Maximum backoff between attempts to reconnect to a node. It grows in proportion beyond ten peers, and while more than `neighbours` nodes are unreachable.',
   ),
   helloTimeoutMs: ms(
     5000,
@@ -503,17 +511,17 @@ export const LIMITS = {
   restartsMax: count(
     10,
     [0, 1000],
-    'How often one actor may crash within a minute before the node stops with an error.',
+    'How many times one actor may crash within a minute before the node stops with an error.',
   ),
   drainTimeoutMs: ms(
     10_000,
     [0, HOUR_MS],
-    'How long a stopping node waits for requests in progress, and for its clients to leave.',
+    'Time limit for draining in a graceful shutdown: finishing in-flight requests and handing keys over to other nodes. Within this limit, native clients then get at most one second to disconnect. The final commit, and `links.closeTimeoutMs` for Redis connections, can add to it.',
   ),
   lockWaitMs: ms(
     30_000,
     [0, HOUR_MS],
-    'How long a starting node waits for a data directory that another process holds. With 0 it fails at once.',
+    'How long a starting node waits for another process to release the data directory lock. With 0, it fails immediately.',
   ),
 } as const satisfies Limits;
 

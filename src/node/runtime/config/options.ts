@@ -55,7 +55,7 @@ export const OPTIONS = {
     max: 2 ** 40,
     change: 'restart',
     about:
-      'Memory that the node may use, such as `512MiB`; at least 384 MiB. It sizes the caches and buffers that are not set themselves. Default: the limit of the container. With 0, or without a container, they keep their defaults.',
+      "Memory budget of the node, such as `512MiB`; at least 384 MiB. It sizes the caches and buffers that are not set explicitly. Default: the container's memory limit. With 0, or outside a container, caches and buffers keep their defaults.",
   },
   allowFaults: flag(
     'Allow `coterie fault`, and let the inspector inject faults and write keys. For test clusters.',
@@ -65,10 +65,10 @@ export const OPTIONS = {
     'ws:// or wss:// address at which other nodes and clients reach this node. Default: the listen address.',
   ),
   bootstrap: text(
-    'The nodes that found a new cluster, such as `a,b,c`; an entry is [site/]id[@zone][*weight]. Give each of them the same list. Later starts take the same list or none.',
+    'Initial members (founders) of a new cluster, such as `a,b,c`; an entry is [site/]id[@zone][*weight]. Give every founder the same list. On a restart, pass the same list or none.',
   ),
   seed: list(
-    'Addresses of other nodes, through which this one finds its cluster. Seeds alone never create a cluster.',
+    'Addresses of seed nodes, through which this node discovers its cluster. Seeds alone never create a cluster.',
   ),
   site: text(
     'Site (data centre) of this node; it never changes. Must match the bootstrap list if that names the node. The node can join no other site.',
@@ -82,12 +82,12 @@ export const OPTIONS = {
     100,
   ),
   n: count(
-    'N: the number of replicas of each key in a new cluster (default 3). Change it later with `coterie node set-n`.',
+    'Replication factor N of a new cluster: the number of replicas of each key (default 3). Change it later with `coterie node set-n`.',
     1,
     16,
   ),
   siteN: text(
-    'Number of replicas in single sites of a new cluster, such as `eu=3,us=2`. Change it later with `coterie node set-n --site`.',
+    'Per-site replication factors of a new cluster, such as `eu=3,us=2`. Change it later with `coterie node set-n --site`.',
   ),
   partitions: count(
     'Number of partitions in a new cluster: a power of two (default 256). It cannot be changed later.',
@@ -95,26 +95,26 @@ export const OPTIONS = {
     65_536,
   ),
   strong: list(
-    'Prefixes of strong (linearizable) keys, for locks and unique names, such as `lock:,user:`. Give each founder the same list. Later starts add new prefixes to the cluster.',
+    'Prefixes of strong (linearizable) keys, for locks and unique names, such as `lock:,user:`. Give each founder the same list. A restart with new prefixes adds them to the cluster.',
   ),
   strongSite: text('Home site of new strong prefixes. Required if the cluster has several sites.'),
   restored: flag(
     'Set this for one start after restoring the data directory from a snapshot. The node then catches up before it trusts its data.',
   ),
   recoverStrong: flag(
-    'In a cluster of one member, go on with the strong keys of a data directory that was copied, moved or restored. Writes that it lacks are lost.',
+    'In a single-node cluster, resume serving strong keys from a data directory that was copied, moved or restored. Writes that are missing from the directory are lost.',
   ),
-  cluster: text('Name of the cluster. It tells apart clusters that have the same bootstrap list.'),
+  cluster: text('Cluster name. It distinguishes clusters that have the same bootstrap list.'),
   'tls.cert': path('TLS certificate (PEM) for the listen address. Requires tls.key.'),
   'tls.key': path('Private key (PEM) of tls.cert.'),
   'tls.ca': path(
-    'Certificate authority (PEM) of the nodes. If set, every node must present a certificate that names its id.',
+    'Certificate authority (PEM) for mutual TLS between nodes. If set, every node must present a certificate that names its id.',
   ),
   secretFile: path(
-    'File with the cluster secret, at least 32 characters. To rotate it, use two lines: the node uses the first and accepts both.',
+    'File with the cluster secret, which authenticates nodes to each other; at least 32 characters. To rotate it, use two lines: the node uses the first and accepts both.',
   ),
   tokensFile: path(
-    'File of client tokens and their roles, written by `coterie token add` and `coterie issuer add`.',
+    'File of client tokens and roles for authentication and authorisation, written by `coterie token add` and `coterie issuer add`.',
   ),
   origins: list(
     'Browser origins that may connect, besides those in the tokens file. Connections without an Origin header are always allowed.',
@@ -140,13 +140,13 @@ export const OPTIONS = {
       'How the state machines of requests and of the write buffer run: as compiled code, or in XState itself, which gives the same results but uses more CPU.',
   },
   readAhead: flag(
-    'Let the system read ahead in the data file. If that is larger than memory, backups and scans may get faster, but each get reads far more.',
+    'Enable OS read-ahead for the data file. If the file is larger than memory, backups and scans may be faster, but each get reads far more from disk.',
   ),
-  drain: flag('On shutdown, first deliver the hints kept for reachable nodes.'),
+  drain: flag('During a graceful shutdown, first run hinted handoff to all reachable nodes.'),
   holdFeatures: flag(
     'Do not enable new cluster features until `coterie features enable`, so that an upgrade can still be rolled back.',
   ),
   insecure: flag(
-    'Allow listening beyond loopback even if anyone who can connect could join, read or write.',
+    'Allow listening on non-loopback addresses even if anyone who can connect could join, read or write.',
   ),
 } as const satisfies Readonly<Record<string, Option>>;

@@ -59,9 +59,11 @@ const rowOf = (setting: Setting): string => {
 };
 
 const tableOf = (settings: readonly Setting[]): string =>
-  ['| Setting | Default | Takes | Meaning |', '|---|---|---|---|', ...settings.map(rowOf)].join(
-    '\n',
-  );
+  [
+    '| Setting | Default | Values | Description |',
+    '|---|---|---|---|',
+    ...settings.map(rowOf),
+  ].join('\n');
 
 export const settingsDocument = (): string => {
   const common = SETTINGS.filter(({ name }) => COMMON.has(name));
@@ -69,11 +71,11 @@ export const settingsDocument = (): string => {
   const internal = SETTINGS.filter(({ name }) => INTERNAL.has(name));
   return `# Settings
 
-Set a node's settings in any of these ways. The first one wins:
+A node reads its settings from these sources, in order of precedence:
 
 1. a flag of \`coterie start\`: \`--tls-cert cert.pem\`
-2. the environment: \`COTERIE_TLS_CERT=cert.pem\`
-3. the JSON file of \`--config\` or \`COTERIE_CONFIG\`: \`{"tls": {"cert": "cert.pem"}}\`
+2. an environment variable: \`COTERIE_TLS_CERT=cert.pem\`
+3. the JSON file named by \`--config\` or \`COTERIE_CONFIG\`: \`{"tls": {"cert": "cert.pem"}}\`
 
 \`coterie config --effective\` shows each value and where it comes from. A node refuses to start with an unknown or invalid setting. \`coterie config --markdown\` prints this page.
 
@@ -89,23 +91,23 @@ Values are written the same way in settings, \`startNode\` and all commands:
 
 | Kind | Examples | Note |
 |---|---|---|
-| duration | \`250ms\`, \`30m\`, \`1h 30min\`, \`2 days\` | a bare number is in the unit of the name; \`1M\` is refused as ambiguous |
-| size | \`64mb\`, \`1.5 GiB\`, \`512Mi\` | \`MB\` is 1,000,000 bytes and \`MiB\` 1,048,576; \`64M\` is refused as ambiguous |
+| duration | \`250ms\`, \`30m\`, \`1h 30min\`, \`2 days\` | a bare number uses the unit in the setting's name; \`1M\` is rejected as ambiguous |
+| size | \`64mb\`, \`1.5 GiB\`, \`512Mi\` | \`MB\` is 1,000,000 bytes and \`MiB\` 1,048,576; \`64M\` is rejected as ambiguous |
 | address | \`db1:7400\`, \`wss://db1:7400\`, \`7400\` | the default scheme is \`ws:\`, or \`wss:\` in the settings of a node with \`tls.cert\`; a port alone means loopback |
 | origin | \`https://shop.example\`, \`shop.example\` | the default scheme is \`https:\`, and on loopback also \`http:\`; \`*\` is not allowed |
 | list | \`a,b\`, \`a b\`, or an array | only commas separate \`defaults\` |
-| choice, flag | \`INFO\`; \`true\`, \`yes\`, \`on\`, \`1\` | upper or lower case |
-| path | \`~/data\`, \`data\` | relative to the home or the working directory; a path that exists as written (\`./~/data\`) stays in use |
+| choice, flag | \`INFO\`; \`true\`, \`yes\`, \`on\`, \`1\` | case-insensitive |
+| path | \`~/data\`, \`data\` | relative to the home or the working directory; a path that exists as written (\`./~/data\`) is used literally |
 
 A key prefix is never a pattern: the node logs \`node.ambiguous-setting\` for a \`*\` in \`defaults\` or in a stored role.
 
 ## Changing a running node
 
-Settings marked *live* can change without a restart: \`coterie config set logLevel debug --every-node\`. The change lasts until the process ends, and \`coterie config running\` shows it.
+Settings marked *live* can change without a restart: \`coterie config set logLevel debug --every-node\`. The change lasts until the node restarts, and \`coterie config running\` shows it.
 
 ## In a program
 
-Pass limits as \`startNode({ config: { replica: { hintsMax: 5000 } } })\`. The other settings are [options of \`startNode\`](api.md) itself, some under another name.
+Pass limits as \`startNode({ config: { replica: { hintsMax: 5000 } } })\`. The other settings are [options of \`startNode\`](api.md) itself, and some have a different name there.
 
 ## Other settings
 
@@ -113,13 +115,13 @@ ${tableOf(others.filter((setting) => !isLimitSetting(setting)))}
 
 ## Limits
 
-Leave these limits and intervals alone unless an error or a measurement points to one. The [glossary](glossary.md) explains their terms. With \`memory\`, [some have other defaults](operations.md#memory).
+Keep the defaults of these limits and intervals unless an error or a measurement points to one. The [glossary](glossary.md) explains their terms. Setting \`memory\` [changes some of the defaults](operations.md#memory).
 
 ${tableOf(others.filter(isLimitSetting))}
 
 ## Internal limits
 
-You should not need these. Each is followed by its default; a value that is out of range is refused with the range.
+These limits rarely need tuning. Each name is followed by its default. If a value is out of range, the error shows the allowed range.
 
 ${internal.map(itemOf).join('\n')}
 `;

@@ -2,7 +2,7 @@
 import type { Metric } from '../../../ports/metric.ts';
 import { one } from './metric-kinds.ts';
 
-const HELP = 'When the TLS certificate of this node expires, in seconds since 1970.';
+const HELP = 'Expiry of the TLS certificate of this node, as a Unix timestamp.';
 
 /** Empty for a node without a certificate. */
 export const certificateMetrics = (endsMs: number | undefined): readonly Metric[] =>

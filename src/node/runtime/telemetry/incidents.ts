@@ -152,17 +152,17 @@ export class Incidents {
 export const incidentMetrics = (counts: IncidentCounts): readonly Metric[] => [
   total(
     'coterie_log_lines_dropped_total',
-    'Lines of the log that its reader did not take.',
+    'Log lines dropped because the log consumer did not read them.',
     counts.logLinesDropped,
   ),
   total(
     'coterie_descriptors_low_total',
-    'Checks, one a second, that found too few free file descriptors to admit a client.',
+    'Checks, one per second, that found too few free file descriptors to admit a client.',
     counts.descriptorsLow,
   ),
   counter(
     'coterie_connections_refused_total',
-    'Connections refused for want of file descriptors, or at the limit links.connectionsMax.',
+    'Connections rejected because file descriptors ran low or links.connectionsMax was reached.',
     [
       { labels: { reason: 'descriptors' }, value: counts.refusedForDescriptors },
       { labels: { reason: 'limit' }, value: counts.refusedAtLimit },
@@ -170,22 +170,22 @@ export const incidentMetrics = (counts: IncidentCounts): readonly Metric[] => [
   ),
   total(
     'coterie_origins_refused_total',
-    'Connections of web pages refused because their origin is not allowed.',
+    'Browser connections rejected because their origin is not allowed.',
     counts.refusedOrigins ?? 0,
   ),
   total(
     'coterie_tokens_refused_total',
-    'Tokens refused as unknown, expired or missing.',
+    'Authentication failures due to an unknown, expired or missing token.',
     counts.refusedTokens ?? 0,
   ),
   total(
     'coterie_thread_pool_busy_total',
-    'Checks, one each gossip round, that found a commit waiting for a thread of the process.',
+    'Checks, one per gossip round, that found a commit waiting for the thread pool.',
     counts.threadPoolBusy ?? 0,
   ),
   total(
     'coterie_storage_read_errors_total',
-    'Reads of the data file that ended with an error: a page of it is damaged.',
+    'Reads of the data file that failed because a page is corrupt.',
     counts.readsFailed,
   ),
 ];
