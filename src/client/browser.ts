@@ -9,6 +9,8 @@ export * from './exports.ts';
 
 /** Pages cannot send WebSocket pings, so the client sends PING messages. */
 const PING_EVERY_MS = 2000;
+/** A signed token allows 100 watches, and the page needs some for itself. */
+const CACHED_KEYS_MAX = 50;
 
 const WEB = {
   sockets: webSockets,
@@ -17,6 +19,7 @@ const WEB = {
   md5: smallMd5,
   warn: webWarn,
   pingEveryMs: PING_EVERY_MS,
+  cachedKeysMax: CACHED_KEYS_MAX,
   coordination: 'server',
 } as const;
 

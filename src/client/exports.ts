@@ -3,6 +3,7 @@ export { CoterieError } from '../core/base/errors.ts';
 export type { ErrorCode, ErrorDetails } from '../core/base/errors.ts';
 export type {
   Applied,
+  CachedReadOptions,
   Change,
   Client,
   ClientOptions,
@@ -16,6 +17,7 @@ export type {
   LeaseOptions,
   Merge,
   Modification,
+  NearCacheOptions,
   OperateOptions,
   OperationOptions,
   PublishOptions,
@@ -50,6 +52,8 @@ export type { Lease } from './api/lease.ts';
 export type { GotOne, PutOne } from './api/many.ts';
 export { lastWriteWins, maximum, minimum, unionOfSets } from './datatypes/mergeable.ts';
 export type { Edit, Mergeable, Stamp, Stamped } from './datatypes/mergeable.ts';
+export type { NearCache } from './api/near-cache.ts';
+export type { NearCacheStats } from './api/cache-reader.ts';
 export type { Message } from './api/pubsub.ts';
 export type { Range, Row } from './api/ranges.ts';
 export type { Entries, SetManyError } from './api/set-many.ts';

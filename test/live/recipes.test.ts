@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { linkCoterie } from '../doc-programs.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster } from './harness.ts';
 
@@ -81,6 +82,25 @@ const PROMISES = {
       users[1].remove(id, 'milk'),
     ]);
     assert.deepEqual(await users[2].cartOf(id), FIELDS);
+  },
+  'Feature flags': async (users, id) => {
+    for (const wanted of [false, true, false, true]) {
+      await users[0].setFlag(id, wanted);
+      assert.equal(await users[0].isOn(id), wanted);
+      const isSeen = async () => !(await each(users, ({ isOn }) => isOn(id))).includes(!wanted);
+      await eventually('every user sees the flag', isSeen);
+    }
+  },
+  'A read-through cache': async (users, id) => {
+    const options = { timeoutMs: 30_000 };
+    await each(users, ({ cached }, name) => cached(id, () => name, options));
+    const values = await each(users, ({ cached }) => cached(id, assert.fail, options));
+    assert.ok(new Set(values).size === 1 && NAMES.includes(values[0]));
+  },
+  'A daily job': async (users, id) => {
+    let runs = 0;
+    await each([...users, ...users], ({ daily }) => daily(id, () => (runs += 1)));
+    assert.equal(runs, 1);
   },
   'Many keys at once': async (users, id) => {
     const list = NAMES.map((name) => ({ id: id + name }));

@@ -754,6 +754,21 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/adapters/tcp-listener', 'Math.max(withinMs, limits.closeTimeoutMs)', '500']],
     story: ['test/live/deploy', 'reads late'],
   },
+  {
+    name: 'a near cache that ignores its own writes (W7)',
+    changes: [['src/client/api/executor', 'answer.then(invalidate, invalidate);', '']],
+    story: ['test/sim/near-cache-seeds', 'sees its own writes'],
+  },
+  {
+    name: 'a near cache that keeps the entry of a lost watch (W7)',
+    changes: [['src/client/api/cache-entries', 'this.delete(key); else', 'return; else']],
+    story: ['test/sim/near-cache-seeds', 'every entry converges'],
+  },
+  {
+    name: 'a near cache that keeps a miss from before a write (W7)',
+    changes: [['src/client/api/cache-reader', 'return isCurrent &&', 'return']],
+    story: ['test/client/api/near-cache', 'before an own write'],
+  },
   // A command that is dropped with its connection has an unknown outcome.
   {
     name: 'a close that overtakes the last input (A24)',

@@ -122,6 +122,7 @@ const LONG: readonly string[] = [
   'sim/merger',
   'sim/move-stories',
   'sim/narrow-stories',
+  'sim/near-cache-seeds',
   'sim/operation-stories',
   'sim/operations',
   'sim/pubsub-stories',

@@ -15,7 +15,7 @@ import { CoterieError } from '../../core/base/errors.ts';
 import type { RingReply } from '../../wire/client-messages.ts';
 import type { Status } from '../../wire/status.ts';
 import type { CommandInput, Operated } from '../calls/commands.ts';
-import { bytesToSend, keyOf } from '../calls/inputs.ts';
+import { bytesToSend, checkedKeyList, keyOf } from '../calls/inputs.ts';
 import type { ContextInput, KeyInput, KeyPart, ValueInput } from '../calls/inputs.ts';
 import { checkEntry, checkOperateOptions, checkUpdateOptions } from '../calls/option-checks.ts';
 import { BOUNDS, LIFETIME, PREFIX, checkDeleteBounds, checkPlace } from '../calls/option-place.ts';
@@ -30,6 +30,7 @@ import type {
   LeaseOptions,
   Merge,
   Modification,
+  NearCacheOptions,
   OperateOptions,
   OperationOptions,
   PublishOptions,
@@ -63,10 +64,11 @@ import { INTERNALS } from './internals.ts';
 import type { Internals } from './internals.ts';
 import { acquireLease } from './lease.ts';
 import type { Lease } from './lease.ts';
-import { runMany } from './many.ts';
+import { allInOrder, runMany } from './many.ts';
 import type { GotOne, PutOne } from './many.ts';
 import { planOfGets, planOfPuts } from './many-plans.ts';
 import { modify } from './modify.ts';
+import { NearCache } from './near-cache.ts';
 import { operate } from './operate.ts';
 import { publish, subscribe } from './pubsub.ts';
 import type { Message } from './pubsub.ts';
@@ -78,6 +80,7 @@ import { repeated } from './repeated.ts';
 import { expected } from './requests.ts';
 import { scan } from './scan.ts';
 import { Session } from './session.ts';
+import { setIfAbsent } from './set-if-absent.ts';
 import { setMany } from './set-many.ts';
 import type { Entries } from './set-many.ts';
 import { Setter } from './setter.ts';
@@ -128,6 +131,10 @@ export class Client {
       setter: this.#setter,
       updater: this.#updater,
       leaseQueues: new Map(),
+      caching: {
+        isBypassed: session !== undefined || options.scope === 'all',
+        keysMax: parts.cachedKeysMax,
+      },
     };
     this.#ranges = new Ranges(this.#executor, this.#reader, this.#writer);
     this.#access = {
@@ -154,6 +161,14 @@ export class Client {
   /** This client, with values encoded and decoded by `codec`. */
   as<T>(codec: Codec<T>): TypedClient<T> {
     return new TypedClient(this, codec);
+  }
+
+  /**
+   * A cache in this process for keys that are read often. Watches keep it current, and it reflects
+   * this client's own writes. During a fault, a hit can be several seconds stale.
+   */
+  nearCache(options: NearCacheOptions = {}): NearCache {
+    return new NearCache(this[INTERNALS], options, (read) => read);
   }
 
   /**
@@ -188,9 +203,28 @@ export class Client {
    */
   async set(key: KeyInput, value: ValueInput, options: SetOptions = {}): Promise<void> {
     checkPlace(arguments, 2, LIFETIME);
-    const bytes = bytesToSend(value, 'text or bytes (for JSON, use db.as(json()).set)');
+    const bytes = bytesToSend(value, 'text or bytes (for JSON, use db.as(json()).set or setJson)');
     const name = keyOf(key);
     return this.#traced('set', name, () => this.#setter.set(name, bytes, options));
+  }
+
+  /** Like `set`, with the value written as JSON. */
+  async setJson(key: KeyInput, value: unknown, options: SetOptions = {}): Promise<void> {
+    checkPlace(arguments, 2, LIFETIME);
+    return this.as(json()).set(key, value, options);
+  }
+
+  /**
+   * Sets `key` unless it exists, and resolves to whether it did. An unknown outcome rejects. During
+   * a fault two callers may both get true, unless the key is strong.
+   */
+  async setIfAbsent(key: KeyInput, value: ValueInput, options: SetOptions = {}): Promise<boolean> {
+    checkPlace(arguments, 2, LIFETIME);
+    const bytes = bytesToSend(value, 'text or bytes (for JSON, use db.as(json()).setIfAbsent)');
+    const name = keyOf(key);
+    return this.#traced('setIfAbsent', name, () =>
+      setIfAbsent(this.#executor, name, bytes, options),
+    );
   }
 
   /**
@@ -379,6 +413,11 @@ export class Client {
     checkOperateOptions(options);
     const name = keyOf(key);
     return this.#traced('operate', name, () => operate(this.#executor, name, commands, options));
+  }
+
+  /** Resolves to what `get` returns for each key, in their order. Rejects if any read fails. */
+  async getAll(keys: readonly KeyInput[], options: GetOptions = {}): Promise<Values[]> {
+    return allInOrder(this.getMany(checkedKeyList(keys), options));
   }
 
   /**

@@ -31,7 +31,18 @@ const sourceOf =
       .then(gave, threw);
 
 export const connectOn = (
-  { sockets, clock, random, md5, pingEveryMs, heed, warn, tracing, coordination: usual }: Platform,
+  {
+    sockets,
+    clock,
+    random,
+    md5,
+    pingEveryMs,
+    heed,
+    warn,
+    tracing,
+    cachedKeysMax,
+    coordination: usual,
+  }: Platform,
   seeds: string | readonly string[],
   given: ConnectOptions,
 ): Client => {
@@ -63,5 +74,5 @@ export const connectOn = (
     coordinator === 'server'
       ? new SocketTransport(addresses, common)
       : new RingTransport(addresses, { ...common, md5, gets: coordinator });
-  return new Client(transport, { tokens, tracing, ...parts }, options);
+  return new Client(transport, { tokens, tracing, cachedKeysMax, ...parts }, options);
 };

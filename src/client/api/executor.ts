@@ -21,6 +21,7 @@ import type { Tokens } from '../transport/tokens.ts';
 import { NO_TRACING } from '../transport/tracing.ts';
 import type { Traced, Tracing } from '../transport/tracing.ts';
 import type { Transport } from '../transport/transport.ts';
+import { Caches } from './caches.ts';
 import { markedAs } from './call-gate.ts';
 import type { CallGate } from './call-gate.ts';
 import type { LoopPacer } from './loop-pacer.ts';
@@ -39,6 +40,8 @@ export type ClientParts = {
   /** Tells the programmer of a mistake that no result can show. */
   readonly warn?: ((text: string) => void) | undefined;
   readonly tracing?: Tracing | undefined;
+  /** The default `keysMax` of a near cache, where the platform needs a lower one. */
+  readonly cachedKeysMax?: number | undefined;
   /** The clients in the process of a node share these two. */
   readonly pacer?: LoopPacer;
   readonly gate?: CallGate;
@@ -53,7 +56,10 @@ export type Timed<Options extends OperationOptions = OperationOptions> = Options
 export type RunMore = Pick<
   OperationPlan,
   'part' | 'earlier' | 'tries' | 'isUnrepeatable' | 'key' | 'bytes'
->;
+> & {
+  /** The keys that the operation may change, in the order of the request's parts. */
+  readonly writes?: readonly Key[] | undefined;
+};
 
 const TIMEOUT_MS = 5000;
 /** About 3 s with doubling, jittered pauses: longer than it takes to notice a failed node. */
@@ -86,6 +92,7 @@ export class Executor {
   readonly stamps: Stamps;
   /** The unanswered requests for one key or for many. */
   readonly keyRequests = new OpenRequests();
+  readonly caches = new Caches();
   readonly #transport: Transport;
   readonly #timeoutMs: number;
   readonly #retriesMax: number;
@@ -109,6 +116,7 @@ export class Executor {
     this.random = parts.random;
     this.events = parts.events ?? new Events();
     this.tokens = parts.tokens;
+    if (this.tokens) this.tokens.onChange = () => this.caches.clear();
     const { traced, bind } = parts.tracing ?? NO_TRACING;
     this.traced = traced;
     this.bind = bind;
@@ -135,6 +143,11 @@ export class Executor {
 
   get isOpen(): boolean {
     return this.#state === 'open';
+  }
+
+  /** False once this client is closing, or its in-process node is stopping. */
+  get acceptsCalls(): boolean {
+    return this.isOpen && this.#gate?.isOpen !== false;
   }
 
   /** By what the nodes have told so far: false for every key until one has answered. */
@@ -217,7 +230,19 @@ export class Executor {
     const [transport, budget] = [this.#transport, this.#budget];
     // A request that continues an earlier try has earned already.
     if (more.earlier === undefined) budget.earn();
+    // Near caches drop a written key before the caller learns the outcome (RULES W7).
+    const { writes, part } = more;
+    if (writes && part) {
+      plan.part = (reply) => {
+        this.caches.invalidate([writes[reply.index]!]);
+        part(reply);
+      };
+    }
     const answer = runOperation({ transport, clock, random, budget, events }, plan);
+    if (writes) {
+      const invalidate = (): void => this.caches.invalidate(writes);
+      answer.then(invalidate, invalidate);
+    }
     if (more.key ?? more.part) this.keyRequests.add(answer);
     return this.#paced(answer);
   }

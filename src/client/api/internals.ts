@@ -17,4 +17,6 @@ export type Internals = {
   readonly setter: Setter;
   readonly updater: Updater;
   readonly leaseQueues: Map<Key, LeaseQueue>;
+  /** Near caches are bypassed if this client's reads promise more than a watch does. */
+  readonly caching: { readonly isBypassed: boolean; readonly keysMax: number | undefined };
 };

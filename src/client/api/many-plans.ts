@@ -36,6 +36,7 @@ export const planOfPuts = (
   options: Timed<PutOptions>,
 ): ManyPlan<PutOne> => ({
   method: 'putMany',
+  writesOf: (indexes) => indexes.map((index) => puts[index]!.key),
   sizes: puts.map(({ key, value }) => key.length + value.length),
   request: (indexes, timeoutMs, attempt) => ({
     type: 'put-many',

@@ -3,6 +3,7 @@
  * arrive one by one. Each request still without a result then continues as an operation of its own.
  */
 import { CoterieError } from '../../core/base/errors.ts';
+import type { Key } from '../../core/base/ids.ts';
 import { MANY_MAX } from '../../wire/client-messages.ts';
 import type { HandledRequest, PartReply } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
@@ -25,6 +26,7 @@ export type ManyPlan<One> = {
   readonly method: 'getMany' | 'putMany';
   /** Approximate bytes of each, to keep batches far below the frame limit. */
   readonly sizes: readonly number[];
+  readonly writesOf?: (indexes: readonly number[]) => readonly Key[];
   readonly request: (
     indexes: readonly number[],
     timeoutMs: number,
@@ -53,7 +55,7 @@ const asUnknown = (error = new CoterieError('CONNECTION_LOST', 'no answer')): Co
  * close waits for them. `failedUnread` is called at the end if some failed and nobody has iterated.
  */
 export const runMany = <One extends GotOne | PutOne>(
-  { method, sizes, request, take, single }: ManyPlan<One>,
+  { method, sizes, writesOf, request, take, single }: ManyPlan<One>,
   executor: Executor,
   options: Timed,
   failedUnread?: (count: number) => void,
@@ -103,7 +105,7 @@ export const runMany = <One extends GotOne | PutOne>(
       return request(indexes, timeoutMs, attempt);
     };
     try {
-      await executor.run(build, options, { part: hear, tries: 'one' });
+      await executor.run(build, options, { part: hear, tries: 'one', writes: writesOf?.(indexes) });
     } catch (error) {
       // If the batch was refused for good, one request was to blame: the others start afresh.
       if (error instanceof CoterieError && error.retryable) {
@@ -143,4 +145,16 @@ export const runMany = <One extends GotOne | PutOne>(
       yield one as One | Failed;
     }
   })();
+};
+
+/** Collects the results of a `getMany` in the order of its keys. Throws the first error. */
+export const allInOrder = async <Read>(
+  results: AsyncIterable<OneOf<'values', Read>>,
+): Promise<Read[]> => {
+  const reads: Read[] = [];
+  for await (const one of results) {
+    if (one.error) throw one.error;
+    reads[one.index] = one.values;
+  }
+  return reads;
 };

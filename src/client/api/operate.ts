@@ -53,6 +53,7 @@ export const sendCommands = async (
       key,
       bytes,
       isUnrepeatable: kind === 'write',
+      writes: kind === 'read' ? undefined : [key],
     });
     const { results, node, degraded } = expected(reply, 'operated');
     return { results, node, degraded };

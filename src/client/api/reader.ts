@@ -29,13 +29,18 @@ export class Reader {
   }
 
   /** `earlier`: how a try before this read failed. */
-  async read(get: NewGet, options: Timed, earlier?: CoterieError): Promise<Values> {
+  async read(
+    get: NewGet,
+    options: Timed,
+    earlier?: CoterieError,
+    writes?: readonly Key[],
+  ): Promise<Values> {
     const { key } = get;
     for (let round = 1; ; round++) {
       const reply = await this.#executor.run(
         (timeoutMs) => ({ timeoutMs, ...get }),
         options,
-        round === 1 ? { key, earlier } : { key },
+        round === 1 ? { key, earlier, writes } : { key },
       );
       const values = new Values(expected(reply, 'value'), key);
       if (this.notice(key, values) === 'fresh') return values;
@@ -46,7 +51,8 @@ export class Reader {
   /** Reads what a write is to replace. If this fails nothing was written, whatever the code says. */
   async readFirst(key: Key, options: Timed<GetOptions>, downTo?: Degradation): Promise<Values> {
     try {
-      return await this.read(this.newGet(key, options, downTo), options);
+      // Near caches take this as part of the write, which may end here.
+      return await this.read(this.newGet(key, options, downTo), options, undefined, [key]);
     } catch (error) {
       if (!(error instanceof CoterieError) || error.outcome === 'refused') throw error;
       const { code, message, details } = error;

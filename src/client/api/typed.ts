@@ -2,7 +2,7 @@
 import { CoterieError } from '../../core/base/errors.ts';
 import { showKey } from '../../core/base/ids.ts';
 import { isThenable } from '../../core/base/realms.ts';
-import { keyOf } from '../calls/inputs.ts';
+import { checkedKeyList, keyOf } from '../calls/inputs.ts';
 import type { KeyInput, KeyPart, ValueInput } from '../calls/inputs.ts';
 import {
   BOUNDS,
@@ -15,8 +15,10 @@ import type {
   Applied,
   Change,
   DeleteRangeOptions,
+  ExpireOptions,
   GetOptions,
   Modification,
+  NearCacheOptions,
   RangeOptions,
   SetOptions,
   SiteReadOptions,
@@ -24,13 +26,15 @@ import type {
   WatchGroupOptions,
   WriteOptions,
 } from '../calls/options.ts';
-import { keyOfRead } from '../calls/values.ts';
+import { checkNoSiblings, keyOfRead } from '../calls/values.ts';
 import type { Values } from '../calls/values.ts';
 import { decoding } from '../datatypes/codecs.ts';
 import type { Codec } from '../datatypes/codecs.ts';
 import { INTERNALS } from './internals.ts';
 import type { Internals } from './internals.ts';
+import { allInOrder } from './many.ts';
 import type { GotOne, OneOf } from './many.ts';
+import { NearCache } from './near-cache.ts';
 import { withCursor } from './ranges.ts';
 import type { Range, Row } from './ranges.ts';
 import { setMany } from './set-many.ts';
@@ -42,7 +46,24 @@ import type { GroupChange, WatchedValues } from './watches.ts';
 export type TypedValues<T> = Pick<
   Values,
   'state' | 'content' | 'context' | 'contextText' | 'node' | 'degraded' | 'version' | 'expiresAtMs'
-> & { readonly values: readonly T[] };
+> & {
+  readonly values: readonly T[];
+  /** The one value, or undefined. Throws CoterieError BAD_ARGUMENT if there are siblings. */
+  readonly value?: T | undefined;
+};
+
+/** It is not enumerable, so that a read with siblings can be copied, compared and logged. */
+const VALUE: PropertyDescriptor & ThisType<TypedValues<unknown>> = {
+  configurable: true,
+  get() {
+    checkNoSiblings(this.values);
+    return this.values[0];
+  },
+  // A read is a plain object, to which a program may add a `value` of its own.
+  set(value: unknown) {
+    Object.defineProperty(this, 'value', { value, writable: true, enumerable: true });
+  },
+};
 
 /** A row of a group, with its siblings decoded. */
 export type TypedRow<T> = TypedValues<T> & Pick<Row, 'sort' | 'sortText'>;
@@ -57,6 +78,8 @@ export type BytesClient = {
   watchGroup(group: KeyPart, options: WatchGroupOptions): AsyncGenerator<GroupChange, void, void>;
   getMany(keys: readonly KeyInput[], options: GetOptions): AsyncIterableIterator<GotOne>;
   set(key: KeyInput, value: ValueInput, options: SetOptions): Promise<void>;
+  setIfAbsent(key: KeyInput, value: ValueInput, options: SetOptions): Promise<boolean>;
+  expire(key: KeyInput, ttlMs: number, options: ExpireOptions): Promise<boolean>;
   modify(
     key: KeyInput,
     change: Modification<Uint8Array>,
@@ -84,6 +107,16 @@ export class TypedClient<T> {
   /** All siblings, decoded. Throws CoterieError BAD_ARGUMENT on a value the codec cannot decode. */
   async get(key: KeyInput, options: GetOptions = {}): Promise<TypedValues<T>> {
     return this.#typed(await this.#client.get(key, options));
+  }
+
+  /** Like `Client.getAll`, with decoded values. */
+  async getAll(keys: readonly KeyInput[], options: GetOptions = {}): Promise<TypedValues<T>[]> {
+    return allInOrder(this.getMany(checkedKeyList(keys), options));
+  }
+
+  /** Like `Client.nearCache`. Each read decodes its own copy of the value. */
+  nearCache(options: NearCacheOptions = {}): NearCache<TypedValues<T>> {
+    return new NearCache(this.#client[INTERNALS], options, (read) => this.#typed(read));
   }
 
   /** Like `Client.getMany`. A value that the codec cannot decode gives an `error` for its key. */
@@ -152,11 +185,19 @@ export class TypedClient<T> {
     const typed = { ...read, contextText: read.contextText, values: read.decoded(this.#codec) };
     // Not enumerable, so that a row can be passed to `structuredClone`.
     if ('sortText' in read) Object.defineProperty(typed, 'sortText', { value: read.sortText });
-    return typed;
+    return Object.defineProperty(typed, 'value', VALUE);
   }
 
   async set(key: KeyInput, value: T, options: SetOptions = {}): Promise<void> {
     return this.#client.set(key, this.#codec.encode(value), options);
+  }
+
+  async setIfAbsent(key: KeyInput, value: T, options: SetOptions = {}): Promise<boolean> {
+    return this.#client.setIfAbsent(key, this.#codec.encode(value), options);
+  }
+
+  async expire(key: KeyInput, ttlMs: number, options: ExpireOptions = {}): Promise<boolean> {
+    return this.#client.expire(key, ttlMs, options);
   }
 
   /** Like `Client.modify`, with decoded values. */

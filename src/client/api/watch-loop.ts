@@ -45,7 +45,7 @@ export const keepWatching = <Item>(
   options: OperationOptions,
   itemsOf: (changes: ChangesReply, reset: boolean) => readonly Item[],
 ): AsyncGenerator<Item, void, void> => {
-  const { clock, random, events, tokens } = executor;
+  const { clock, random, events, tokens, caches } = executor;
   const { signal } = executor.timed(options);
   const over = new AbortController();
   let watch: OpenWatch | undefined;
@@ -75,6 +75,7 @@ export const keepWatching = <Item>(
       let lacksFeatureSinceMs = Infinity;
       for (let failures = 0; !over.signal.aborted;) {
         const triedAtMs = clock.monotonicMs();
+        const { releases } = caches;
         let openedAtMs = Infinity;
         try {
           const first = await executor.traced(method, key, () =>
@@ -91,6 +92,7 @@ export const keepWatching = <Item>(
           if (over.signal.aborted) return;
           if (!(error instanceof CoterieError)) throw error;
           hasBegun ||= openedAtMs < Infinity;
+          if (error.code === 'TOO_MANY_WATCHES' && caches.releaseWatches(releases)) continue;
           const lackedToken = tokens && tokens.lackedAtMs > (triedAtMs + clock.monotonicMs()) / 2;
           if (!(hasBegun ? mayResume(error) : lackedToken && mayPass(error))) throw error;
           const lacksFeature = 'feature' in error.details && openedAtMs === Infinity;

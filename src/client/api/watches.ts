@@ -6,7 +6,7 @@ import type { KeyPart } from '../calls/inputs.ts';
 import { checkOneSite } from '../calls/option-checks.ts';
 import type { RangeOptions, SiteReadOptions, WatchGroupOptions } from '../calls/options.ts';
 import { Values } from '../calls/values.ts';
-import type { Executor } from './executor.ts';
+import type { BuildRequest, Executor } from './executor.ts';
 import { Row, groupRangeOf } from './ranges.ts';
 import { newGet } from './requests.ts';
 import { keepWatching } from './watch-loop.ts';
@@ -39,21 +39,24 @@ const termsOf = (key: Key, options: SiteReadOptions) => {
   return { r, strict, mode, degraded: degraded !== undefined };
 };
 
+export const watchRequestOf = (key: Key, options: SiteReadOptions): BuildRequest => {
+  const request = { type: 'watch', key, ...termsOf(key, options) } as const;
+  return (timeoutMs) => ({ timeoutMs, ...request });
+};
+
 export const watchKey = (
   executor: Executor,
   key: Key,
   options: SiteReadOptions,
-): AsyncGenerator<WatchedValues, void, void> => {
-  const request = { type: 'watch', key, ...termsOf(key, options) } as const;
-  return keepWatching(
+): AsyncGenerator<WatchedValues, void, void> =>
+  keepWatching(
     executor,
     { method: 'watch', key },
-    (timeoutMs) => ({ ...request, timeoutMs }),
+    watchRequestOf(key, options),
     options,
     (changes, reset) =>
       changes.rows.map((row) => new WatchedValues(replyOf(row, changes), reset, key)),
   );
-};
 
 export const watchGroup = (
   executor: Executor,

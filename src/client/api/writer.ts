@@ -88,7 +88,7 @@ export class Writer {
   async #send(put: NewPut, options: Timed, earlier?: CoterieError): Promise<Applied> {
     const build: BuildRequest = (timeoutMs, attempt) => this.tryOf(put, timeoutMs, attempt);
     try {
-      const more = { key: put.key, earlier };
+      const more = { key: put.key, earlier, writes: [put.key] };
       return this.applied(put, await this.#executor.run(build, options, more));
     } finally {
       this.#stamps.forget(put);

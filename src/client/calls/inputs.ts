@@ -41,6 +41,12 @@ export const keyOf = (key: KeyInput): Key => {
   return keyOfItem([bytesOfPart(key[0], 'a group'), bytesOfPart(key[1], 'a sort key', SORT_KEY)]);
 };
 
+/** Throws CoterieError BAD_ARGUMENT unless `keys` is an array. Holes become `undefined`. */
+export const checkedKeyList = (keys: readonly KeyInput[]): readonly KeyInput[] => {
+  if (!Array.isArray(keys)) throw badArgument('the keys', 'an array', keys);
+  return [...keys];
+};
+
 /** The bytes of a plain key, a group or a sort key; `what` names it in errors. */
 export const bytesOfPart = (
   part: unknown,

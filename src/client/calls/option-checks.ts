@@ -131,7 +131,7 @@ const LISTED_MAX = 15;
 
 /** Options that ask for what only another method does. Redis says NX and KEEPTTL. */
 const ELSEWHERE: readonly (readonly [RegExp, string])[] = [
-  [/^(ifAbsent|nx)$/i, 'to write only a new key, use put with ifAbsent'],
+  [/^(ifAbsent|nx)$/i, 'to write only a new key, use setIfAbsent, or put with ifAbsent'],
   [/^(ifContext|context)$/, 'to replace only what a get saw, use put with its context'],
   [/^keepTtl$/i, 'only update takes keepTtl'],
 ];
@@ -171,6 +171,11 @@ export const checkUpdateOptions = checkBy({ keepTtl: FLAG });
 export const checkExpireOptions = checkBy(OF_TYPED_KEYS);
 export const checkOperateOptions = checkBy({ ...OF_TYPED_KEYS, stopsAtError: FLAG });
 export const checkSetOptions = checkBy({ ...OF_TYPED_KEYS, ttlMs: CHECKED_WHERE_USED });
+export const checkNearCacheOptions = checkBy({
+  keysMax: ['an integer from 1', isCount],
+  bytesMax: number(1),
+});
+export const checkCachedReadOptions = checkBy({ timeoutMs: CHECKED_WHERE_USED, signal: SIGNAL });
 export const checkLeaseOptions = checkBy({
   ttlMs: number(100, 86_400_000),
   timeoutMs: number(0),

@@ -133,6 +133,13 @@ export type LeaseOptions = Pick<OperationOptions, 'traceparent'> & {
   /** Ends the wait. It has no effect on a lease that is held. */
   readonly signal?: AbortSignal | undefined;
 };
+export type CachedReadOptions = Pick<OperationOptions, 'timeoutMs' | 'signal'>;
+export type NearCacheOptions = {
+  /** The most entries, each of which holds a watch. Default: 1,000, or 50 in a browser. */
+  readonly keysMax?: number | undefined;
+  /** The most bytes of keys, values and contexts. Default: 16 MiB. */
+  readonly bytesMax?: number | undefined;
+};
 /** Merges two or more siblings, in no particular order, into one value. */
 export type Merge = (siblings: readonly Uint8Array[]) => ValueInput;
 /** Makes the next value. */

@@ -65,10 +65,7 @@ export class Values {
 
   /** The one value, or undefined. Throws CoterieError BAD_ARGUMENT if there are siblings. */
   bytes(): Uint8Array | undefined {
-    if (this.values.length > 1) {
-      const message = `this key has ${this.values.length} siblings: merge them, as update() does, or overwrite them with set()`;
-      throw new CoterieError('BAD_ARGUMENT', message, { siblings: this.values.length });
-    }
+    checkNoSiblings(this.values);
     return plainOf(this)[0];
   }
 
@@ -97,6 +94,14 @@ export class Values {
     return this.decoded(json(schema));
   }
 }
+
+/** Throws CoterieError BAD_ARGUMENT for more than one value. */
+export const checkNoSiblings = (values: readonly unknown[]): void => {
+  if (values.length > 1) {
+    const message = `this key has ${values.length} siblings: merge them, as update() does, or overwrite them with set()`;
+    throw new CoterieError('BAD_ARGUMENT', message, { siblings: values.length });
+  }
+};
 
 /** Takes equal siblings as one value. Throws CoterieError TOO_MANY_SIBLINGS for different ones. */
 export const onlyValueOf = ({ values }: Values, method: string): Uint8Array | undefined => {

@@ -49,6 +49,8 @@ export class Tokens {
   lackedAtMs = -Infinity;
   /** This is true while `renew` awaits a result of the token function. */
   isDemanded = false;
+  /** This is called before the connections get a different token, or none. */
+  onChange: (() => void) | undefined;
   readonly #source: TokenSource;
   readonly #clock: Clock;
   readonly #users = new Set<TokenUser>();
@@ -147,6 +149,7 @@ export class Tokens {
     const { isDemanded } = this;
     const calls = this.#calls;
     if (SIGNED_TOKEN.test(token ?? '')) this.#form = SIGNED_TOKEN;
+    if (token === undefined || token !== this.#current) this.onChange?.();
     this.#current = token;
     this.#nextCallMs = -Infinity;
     this.lackedAtMs = Math.min(this.lackedAtMs, this.#clock.monotonicMs());

@@ -18,6 +18,7 @@ const first = async (items) => {
 /** Each is named by its method and key. */
 const callsOf = (db, options) => ({
   'set k': () => db.set('k', 'secret', options),
+  'setIfAbsent k': () => db.setIfAbsent('k', 'secret', options),
   'get k': () => db.get('k', options),
   'put ["g", "é"]': () => db.putJson(['g', 'é'], 'secret', options),
   'modify k': () => db.modify('k', () => 'secret', options),

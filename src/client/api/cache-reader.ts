@@ -1,0 +1,199 @@
+/**
+ * Reads keys through a near cache (RULES W7). The first miss of a key is a get, and the second opens
+ * a watch. Whatever the cache cannot answer ends in a get, so callers see only the errors of a get.
+ */
+import { CoterieError } from '../../core/base/errors.ts';
+import type { Key } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
+import type { Values } from '../calls/values.ts';
+import { CacheAdmission } from './cache-admission.ts';
+import { CacheEntries, copyOf, readOf } from './cache-entries.ts';
+import type { CacheListener } from './caches.ts';
+import type { Executor, Timed } from './executor.ts';
+import type { Internals } from './internals.ts';
+import { PauseDetector } from './pause-detector.ts';
+import type { Reader } from './reader.ts';
+import { expected } from './requests.ts';
+import { mayPass } from './watch-loop.ts';
+import { watchRequestOf } from './watches.ts';
+
+export type NearCacheStats = {
+  /** Keys that were read from memory. */
+  readonly hits: number;
+  /** All other keys that were read, including those that cannot be cached. */
+  readonly misses: number;
+  /** Entries that were removed to stay within `keysMax`, `bytesMax` or the nodes' watch limits. */
+  readonly evictions: number;
+  /** The current number of entries. */
+  readonly keys: number;
+  /** The current size of their keys, values and contexts. */
+  readonly bytes: number;
+};
+
+/** A request in flight, as the callers who share it. They get nothing if it fails. */
+type Miss = ((read: Values | undefined) => void)[];
+
+const OPENING_MAX = knob('cache.openingWatches', 64, [1, 2]);
+/** No watch is opened for this long after a transient failure, or after any other. */
+const SHORT_BACKOFF_MS = knob('cache.shortBackoffMs', 1000, [10]);
+const LONG_BACKOFF_MS = knob('cache.longBackoffMs', 30_000, [500]);
+
+export class CacheReader implements CacheListener {
+  readonly #executor: Executor;
+  readonly #reader: Reader;
+  readonly #isBypassed: boolean;
+  readonly #keysMax: number;
+  readonly #entries: CacheEntries;
+  readonly #admission: CacheAdmission;
+  readonly #pauses: PauseDetector;
+  /** A miss that is removed from here still answers its callers, but fills no entry. */
+  readonly #misses = new Map<Key, Miss>();
+  readonly #counts = { hits: 0, misses: 0, evictions: 0 };
+  #opening = 0;
+
+  constructor({ executor, reader, caching }: Internals, keysMax: number, bytesMax: number) {
+    this.#executor = executor;
+    this.#reader = reader;
+    this.#isBypassed = caching.isBypassed;
+    this.#keysMax = keysMax;
+    this.#admission = new CacheAdmission(executor.clock, keysMax);
+    this.#entries = new CacheEntries(bytesMax, () => {
+      this.#counts.evictions += 1;
+      this.#admission.countEviction();
+    });
+    this.#pauses = new PauseDetector(
+      executor.clock,
+      () => this.clear(),
+      () => executor.acceptsCalls && this.#entries.size + this.#misses.size > 0,
+    );
+  }
+
+  stats(): NearCacheStats {
+    return { ...this.#counts, keys: this.#entries.size, bytes: this.#entries.bytes };
+  }
+
+  /** Returns the hits among `keys`, in their places. */
+  lookUp(keys: readonly Key[]): (Values | undefined)[] {
+    this.#pauses.check();
+    this.#admission.countReads(keys.length);
+    return keys.map((key) => this.#hit(key));
+  }
+
+  /** Reads a key that `lookUp` did not find. It may have been filled since. */
+  read(key: Key, timed: Timed): Promise<Values> {
+    this.#pauses.check();
+    const isDirect = timed.signal?.aborted === true || !this.#mayCache(key);
+    const hit = isDirect ? undefined : this.#hit(key);
+    if (hit) return Promise.resolve(hit);
+    this.#counts.misses += 1;
+    if (isDirect) return this.#get(key, timed);
+    const miss = this.#misses.get(key);
+    return miss ? this.#join(key, miss, timed) : this.#lead(key, timed);
+  }
+
+  invalidate(key: Key): void {
+    this.#entries.delete(key);
+    this.#misses.delete(key);
+    this.#admission.forget(key);
+  }
+
+  clear(): void {
+    this.#entries.clear();
+    this.#misses.clear();
+    this.#pauses.stop();
+  }
+
+  releaseHalf(): boolean {
+    const { size } = this.#entries;
+    this.#admission.suspend(LONG_BACKOFF_MS.value);
+    this.#entries.evict(Math.floor(size / 2));
+    return size > 0;
+  }
+
+  #mayCache(key: Key): boolean {
+    const executor = this.#executor;
+    const isOpen = executor.acceptsCalls && executor.caches.open.has(this);
+    return isOpen && !this.#isBypassed && !executor.isStrong(key);
+  }
+
+  #hit(key: Key): Values | undefined {
+    if (!this.#mayCache(key)) this.invalidate(key);
+    const read = this.#entries.get(key);
+    if (read) this.#counts.hits += 1;
+    return read;
+  }
+
+  #get(key: Key, timed: Timed): Promise<Values> {
+    return this.#reader.read(this.#reader.newGet(key, timed, 'one-owner'), timed);
+  }
+
+  /** Sends the request that later callers share. */
+  async #lead(key: Key, timed: Timed): Promise<Values> {
+    const miss: Miss = [];
+    this.#misses.set(key, miss);
+    this.#pauses.start();
+    let read: Values | undefined;
+    try {
+      const mayOpen = this.#opening < Math.min(OPENING_MAX.value, this.#keysMax);
+      if (mayOpen && this.#admission.admits(key)) read = await this.#fill(key, miss, timed);
+      if (read) return read;
+      read = await this.#get(key, timed);
+      if (this.#mayKeep(key, miss, read)) this.#admission.nominate(key);
+      return read;
+    } finally {
+      if (this.#misses.get(key) === miss) this.#misses.delete(key);
+      // The read of a strong key is linearizable only for the caller who started it.
+      const shared = this.#executor.isStrong(key) ? undefined : read;
+      for (const answer of miss) answer(shared && copyOf(key, shared));
+    }
+  }
+
+  /** Each caller keeps its own deadline and signal, which its get reports without sending anything. */
+  async #join(key: Key, miss: Miss, timed: Timed): Promise<Values> {
+    const { clock } = this.#executor;
+    const { deadlineMs, signal } = timed;
+    const shared = await new Promise<Values | undefined>((resolve) => {
+      const answer = (read?: Values): void => {
+        clock.clearTimeout(timer);
+        signal?.removeEventListener('abort', giveUp);
+        resolve(read);
+      };
+      const giveUp = (): void => answer();
+      const timer = clock.setTimeout(giveUp, Math.max(0, deadlineMs - clock.monotonicMs()));
+      signal?.addEventListener('abort', giveUp);
+      miss.push(answer);
+    });
+    return shared ?? this.#get(key, timed);
+  }
+
+  #mayKeep(key: Key, miss: Miss, read: Values): boolean {
+    const isCurrent = this.#misses.get(key) === miss;
+    return isCurrent && !read.degraded && this.#entries.fits(key, read);
+  }
+
+  /** Opens a watch and returns its first state. It leaves half of the time for a get. */
+  async #fill(key: Key, miss: Miss, timed: Timed): Promise<Values | undefined> {
+    const { clock, caches } = this.#executor;
+    const { releases } = caches;
+    const half = { ...timed, deadlineMs: (clock.monotonicMs() + timed.deadlineMs) / 2 };
+    this.#admission.forget(key);
+    this.#opening += 1;
+    this.#entries.evict(this.#keysMax - this.#opening);
+    try {
+      const reply = await this.#executor.run(watchRequestOf(key, {}), half, { tries: 'one' });
+      const first = expected(reply, 'changes');
+      const read = this.#mayCache(key) ? readOf(key, first) : undefined;
+      if (read && this.#mayKeep(key, miss, read)) this.#entries.add(key, read, first.watch!);
+      else first.watch!.cancel();
+      return read && copyOf(key, read);
+    } catch (error) {
+      if (!(error instanceof CoterieError) || error.code === 'CANCELLED') throw error;
+      if (error.code === 'TOO_MANY_WATCHES') caches.releaseWatches(releases);
+      const isTransient = mayPass(error) && !('feature' in error.details);
+      this.#admission.suspend((isTransient ? SHORT_BACKOFF_MS : LONG_BACKOFF_MS).value);
+      return undefined;
+    } finally {
+      this.#opening -= 1;
+    }
+  }
+}
