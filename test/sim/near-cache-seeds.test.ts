@@ -141,26 +141,31 @@ const total = (name) => reports.reduce((sum, report) => sum + report[name], 0);
 const all = (name) =>
   reports.flatMap((each) => each[name].map((text) => `seed ${each.seed}: ${text}`));
 
-for (let seed = FROM; seed < FROM + COUNT; seed++) {
-  seeds(`seed ${seed} keeps the limits, and leaves no watch open`, async () => {
+const playAll = async () => {
+  for (let seed = FROM; seed < FROM + COUNT; seed++) {
     const report = { seed, unseen: [], stale: [], writes: 0, compared: 0 };
     const lowered = knobsOf(seed);
     reports.push(report);
     for (const knob of allKnobs()) knob.value = lowered[knob.name] ?? knob.usual;
     try {
       await simulated((cluster) => play(cluster, report), 3, [], [], { seed });
+    } catch (cause) {
+      throw new Error(`seed ${seed}: ${cause.stack}`, { cause });
     } finally {
       for (const knob of allKnobs()) knob.value = knob.usual;
     }
-  });
-}
+  }
+};
+let played;
 
-seeds('a client sees its own writes', () => {
+seeds('a client sees its own writes', async () => {
+  await (played ??= playAll());
   assert.deepEqual(all('unseen'), []);
   assert.ok(total('writes') > 20 * COUNT, `${total('writes')} writes`);
 });
 
-seeds('every entry converges', () => {
+seeds('every entry converges', async () => {
+  await (played ??= playAll());
   assert.deepEqual(all('stale'), []);
   assert.ok(total('compared') >= COUNT, `${total('compared')} entries`);
 });
