@@ -100,7 +100,9 @@ export const startNode = async (
     warnOfNode(plan, node, parts);
     security.warn();
 
-    const redis = redisAddress && (await openRedis(redisAddress, node, parts, credentials.tls()));
+    const redis =
+      redisAddress &&
+      (await openRedis(redisAddress, node, parts, credentials.tls(), plan.sentinel));
     closers.unshift(() => void redis?.close());
     // The last step that may throw here: a node already started would go on without its caller.
     const admin = await openAdmin(options, node, storage, inspector, credentials, trace, incidents);

@@ -104,8 +104,10 @@ const serve = (
   const received = (bytes: Buffer): void => events.received(bytes);
   const writer = new SocketWriter(socket, BATCH_BYTES);
   let cut: NodeJS.Timeout | undefined;
+  const { localAddress = '', localPort = 0 } = socket;
   const events = accept({
     remote: `${socket.remoteAddress}:${socket.remotePort}`,
+    local: { host: localAddress.replace(/^::ffff:(?=\d+\.)/, ''), port: localPort },
     write: (bytes) => writer.write([Buffer.from(bytes)], sent),
     writeShared: (parts) => {
       const bytes = parts.reduce((sum, { length }) => sum + length, 0);

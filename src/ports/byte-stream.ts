@@ -2,6 +2,8 @@
 export type ByteStream = {
   /** `host:port` of the other end. */
   readonly remote: string;
+  /** The address of this end. An IPv4 address is never in its IPv6 form. */
+  readonly local: { readonly host: string; readonly port: number };
   /** The caller may change `bytes` as soon as the call returns. */
   write(bytes: Uint8Array): void;
   /** Writes `parts` in one go. They must never change, since it need not copy them. */

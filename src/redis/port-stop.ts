@@ -13,9 +13,9 @@ import type { Session } from './session.ts';
 type Parts = { readonly clock: Clock; readonly config: Pick<Config, 'drainTimeoutMs'> };
 
 /** A connection has paused once it has been idle from one look to the next. */
-const LOOK_MS = 50;
+export const LOOK_MS = 50;
 /** After this time, the input of a connection ends without a pause. */
-const PAUSE_WAIT_MS = knob('redis.pauseWaitMs', 500, [0, 100]);
+export const PAUSE_WAIT_MS = knob('redis.pauseWaitMs', 500, [0, 100]);
 /** The node serves for this share of `drainTimeoutMs` at most. It needs the rest to hand its keys over. */
 const SERVING_SHARE = knob('redis.servingShare', 0.75, [0, 0.02]);
 

@@ -19,10 +19,11 @@ import type { Metric } from '../ports/metric.ts';
 import type { Trace } from '../ports/trace.ts';
 import type { ClientHandler } from '../wire/client-messages.ts';
 import { loggingOnly } from './command-timer.ts';
-import type { NodeFacts } from './commands/plan.ts';
+import type { NodeFacts, SentinelOptions } from './commands/plan.ts';
 import { ScriptCache } from './commands/script-cache.ts';
 import { Statistics } from './commands/statistics.ts';
-import { PORT_COMMANDS } from './commands/table.ts';
+import { PORT_COMMANDS, STANDALONE_COMMANDS } from './commands/table.ts';
+import { PortFailover } from './port-failover.ts';
 import { PortStop } from './port-stop.ts';
 import { NodeRequests } from './requests/node-requests.ts';
 import { CUT_REASONS, Session } from './session.ts';
@@ -37,6 +38,7 @@ export type RedisPortParts = {
   /** What the bearer of a token may do; if absent, all clients may do everything. */
   readonly admit: Admit | undefined;
   readonly engine: ScriptEngine | undefined;
+  readonly sentinel?: SentinelOptions | undefined;
   /** Returns lower-case hex. */
   readonly sha1: (bytes: Uint8Array) => string;
 };
@@ -68,8 +70,9 @@ export const factsOf = (
 });
 
 export class RedisPort {
-  /** Add it to the node's capabilities. */
+  /** Add these two to the node's capabilities. */
   readonly stop: PortStop;
+  readonly failover: PortFailover;
   readonly #host: SessionHost;
   readonly #open = new Set<Session>();
   /** Sessions that may still have something to run or to write, open or not. */
@@ -85,11 +88,12 @@ export class RedisPort {
     const startedMs = clock.monotonicMs();
     const limited = rateLimited(1, clock);
     this.stop = new PortStop(parts, this.#unfinished);
+    this.failover = new PortFailover(parts, this.#open);
     this.#host = {
       ...parts,
       requests: new NodeRequests({ ...parts, handler, stalls }),
       scripts: new ScriptCache(parts.sha1),
-      commands: PORT_COMMANDS,
+      commands: parts.sentinel === undefined ? STANDALONE_COMMANDS : PORT_COMMANDS,
       budget,
       stages,
       stalls,
@@ -129,6 +133,8 @@ export class RedisPort {
     this.#open.add(session);
     this.#host.node.activity.connections.add(session);
     this.#unfinished.add(session);
+    // A client may arrive before any event has shown that the node is writable.
+    this.failover.review();
     if (this.stop.isRefusing) session.quit();
     return session;
   }
@@ -150,6 +156,11 @@ export class RedisPort {
         'coterie_redis_messages_dropped_total',
         'PUBLISH and SPUBLISH messages dropped because the node was overloaded or not serving.',
         this.#statistics.droppedMessages,
+      ),
+      total(
+        'coterie_redis_failovers_total',
+        'Times that this node closed its Redis connections because it was no longer writable. It does so only with redisSentinel.',
+        this.failover.count,
       ),
       counter(
         'coterie_redis_errors_total',

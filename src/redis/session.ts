@@ -12,13 +12,14 @@ import { ENTRY_STEPS, isSliced } from '../core/base/slices.ts';
 import type { Slices } from '../core/base/slices.ts';
 import { optionOf } from '../core/datatypes/commands/spec.ts';
 import { TOO_LARGE } from '../core/datatypes/results.ts';
+import type { HostAndPort } from '../core/input/addresses.ts';
 import { Traffic, shownName } from '../node/clients/client-api/connections.ts';
 import type { ClientIdentity } from '../node/clients/client-api/connections.ts';
 import { FlowControl } from '../node/requests/memory/flow-control.ts';
 import type { Demand, FlowParts, Origin } from '../node/requests/memory/flow-control.ts';
 import type { ByteStream, ByteStreamEvents } from '../ports/byte-stream.ts';
 import { WORD_BYTES } from '../wire/client-messages.ts';
-import type { Plan, RedisConnection, RedisServer } from './commands/plan.ts';
+import type { ConnectionUsage, Plan, RedisConnection, RedisServer } from './commands/plan.ts';
 import { Subscriptions } from './commands/subscriptions.ts';
 import { changesData, planOf, rejection } from './commands/table.ts';
 import type { Transaction } from './commands/transaction.ts';
@@ -85,6 +86,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   /** The command that was parsed last, and the origin of the input that the parser has. */
   #command: Command = { name: '', bytes: 0, plan: undefined };
   #origin: Origin;
+  #receivedMs: number;
   /** Counts of pieces of input. `last` is the piece after which a stop ends the input. */
   readonly #pieces = { received: 0, taken: 0, whenIdle: -1, last: Infinity };
 
@@ -94,6 +96,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
     this.traffic = new Traffic(server.clock);
     this.access = new ConnectionAccess(server, this);
     this.#stream = stream;
+    this.#receivedMs = server.clock.monotonicMs();
     this.#flow = new FlowControl(stream, server, this);
     this.#parser = new RequestParser(this.access.limits);
     this.#writer = new ReplyWriter((bytes) => {
@@ -109,6 +112,21 @@ export class Session implements ByteStreamEvents, RedisConnection {
 
   get remote(): string {
     return this.#stream.remote;
+  }
+
+  get local(): HostAndPort {
+    return this.#stream.local;
+  }
+
+  get usage(): ConnectionUsage {
+    const { name } = this.#command;
+    return {
+      idleMs: this.server.clock.monotonicMs() - this.#receivedMs,
+      lastCommand: this.server.commands.has(name) ? name : undefined,
+      inputBytes: this.#parser.heldBytes,
+      outputBytes: this.#stream.bufferedBytes(),
+      isReading: this.#flow.isReading,
+    };
   }
 
   get identity(): ClientIdentity {
@@ -133,6 +151,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
     this.server.statistics.inputBytes += bytes.length;
     this.traffic.bytesIn += bytes.length;
     this.#pieces.received += 1;
+    this.#receivedMs = this.server.clock.monotonicMs();
     this.#flow.queue(bytes);
   }
 

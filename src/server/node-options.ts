@@ -22,6 +22,10 @@ export type NodeOptions = {
   readonly admin?: string | undefined;
   /** `host:port` for Redis clients (src/docs/redis.md); none if absent or `off`. */
   readonly redis?: string | undefined;
+  /** Answers Sentinel commands on the Redis port, so that Redis clients fail over by themselves. */
+  readonly redisSentinel?: boolean | undefined;
+  /** `host:port` that Sentinel clients are told; by default where their connection arrived. */
+  readonly redisAdvertise?: string | undefined;
   /**
    * The memory that the node may use, in bytes or as text such as `'512MiB'`. It sizes the caches
    * and buffers that `config` does not set. A container's limit is not looked at.
@@ -127,6 +131,8 @@ const EXPECTED: Readonly<Record<keyof NodeOptions, Expected>> = {
   listen: 'text',
   admin: 'text',
   redis: 'text',
+  redisSentinel: 'any',
+  redisAdvertise: 'text',
   memory: 'any',
   temporary: 'any',
   showValues: 'any',

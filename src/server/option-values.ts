@@ -12,6 +12,8 @@ const SETTING_OF = {
   listen: 'listen',
   admin: 'admin',
   redis: 'redis',
+  redisSentinel: 'redisSentinel',
+  redisAdvertise: 'redisAdvertise',
   memory: 'memory',
   advertise: 'advertise',
   bootstrap: 'bootstrap',

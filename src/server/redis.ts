@@ -5,7 +5,7 @@ import type { HostAndPort } from '../core/input/addresses.ts';
 import type { NodeParts } from '../node/compose/node-parts.ts';
 import type { Node } from '../node/node.ts';
 import type { TlsMaterial } from '../ports/credentials.ts';
-import type { NodeFacts } from '../redis/commands/plan.ts';
+import type { NodeFacts, SentinelOptions } from '../redis/commands/plan.ts';
 import { RedisPort, factsOf } from '../redis/redis-port.ts';
 import { isLoopback, parseListen } from './listen.ts';
 import type { NodeOptions } from './node-options.ts';
@@ -28,6 +28,20 @@ export const redisAddressOf = (options: NodeOptions): HostAndPort | undefined =>
   throw new RangeError(`redis: beyond loopback on ${address.host} ${OPEN_DOOR}; or say insecure`);
 };
 
+/** Throws RangeError for a setting that would have no effect. */
+export const sentinelOf = (options: NodeOptions): SentinelOptions | undefined => {
+  const { redis = 'off', redisSentinel, redisAdvertise } = options;
+  if (redisSentinel !== true) {
+    if (redisAdvertise === undefined) return undefined;
+    throw new RangeError('redisAdvertise: only Sentinel clients use it, so set redisSentinel too');
+  }
+  if (redis === 'off')
+    throw new RangeError('redisSentinel: it needs a Redis port, so set redis too');
+  return redisAdvertise === undefined
+    ? {}
+    : { advertise: parseListen(redisAdvertise, 'redisAdvertise') };
+};
+
 const isGuarded = ({ host }: HostAndPort, tokens: unknown): boolean =>
   isLoopback(host) || tokens !== undefined;
 
@@ -47,6 +61,7 @@ export const openRedis = async (
   node: Node,
   { self, config, clock, digest, trace, admit, incidents, scripts }: NodeParts,
   tls: TlsMaterial | undefined,
+  sentinel: SentinelOptions | undefined,
 ): Promise<RedisListener> => {
   const port = new RedisPort({
     handler: node.handler,
@@ -56,6 +71,7 @@ export const openRedis = async (
     trace,
     admit,
     engine: scripts,
+    sentinel,
     sha1: (bytes) => hash('sha1', bytes),
   });
   const listener = await openTcpListener({
@@ -79,6 +95,7 @@ export const openRedis = async (
     },
   });
   node.extend(port.stop);
+  node.extend(port.failover);
   if (!isGuarded(address, admit)) trace.log('warn', 'security.open', { door: OPEN_DOOR });
   trace.log('info', 'redis.listening', { url });
   return {

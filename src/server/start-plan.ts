@@ -11,7 +11,7 @@ import { claimOf } from './data-directory.ts';
 import { isLoopback, parseListen } from './listen.ts';
 import type { NodeOptions } from './node-options.ts';
 import { readOptions } from './option-values.ts';
-import { redisAddressOf } from './redis.ts';
+import { redisAddressOf, sentinelOf } from './redis.ts';
 
 export type StartPlan = {
   readonly options: NodeOptions;
@@ -21,6 +21,7 @@ export type StartPlan = {
   /** What strangers could do at this address. */
   readonly doors: readonly string[];
   readonly redisAddress: ReturnType<typeof redisAddressOf>;
+  readonly sentinel: ReturnType<typeof sentinelOf>;
   /** The settings of the cluster, if this node founds one. */
   readonly cluster: Pick<Founding, 'clusterName' | 'n' | 'partitions' | 'siteN'>;
   readonly claim: ReturnType<typeof claimOf>;
@@ -40,6 +41,7 @@ export const planStart = (given: NodeOptions): StartPlan => {
     throw new RangeError(`listen: beyond loopback on ${host} ${doors.join('; ')}; or say insecure`);
   }
   const redisAddress = redisAddressOf(options);
+  const sentinel = sentinelOf(options);
   const { n = 3, partitions = 256, clusterName = 'coterie', siteN } = options;
   if (!Number.isInteger(n) || n < 1 || n > 16) throw new RangeError(`n must be 1-16, found ${n}`);
   if (!isPartitionCount(partitions)) {
@@ -57,6 +59,7 @@ export const planStart = (given: NodeOptions): StartPlan => {
     credentials,
     doors,
     redisAddress,
+    sentinel,
     cluster,
     claim,
     budgetBytes,

@@ -115,6 +115,7 @@ export const portWith = ({
     };
     client.events = port.accept({
       remote: 'client:1',
+      local: { host: 'node', port: 6379 },
       write: isSlow
         ? (bytes) => {
             client.unreadBytes += bytes.length;

@@ -30,6 +30,7 @@ type ClusterFlags = {
   readonly data: string;
   readonly port: number;
   readonly memory?: string;
+  readonly redisSentinel?: boolean;
   readonly json?: boolean;
   readonly allowFaults?: boolean;
   readonly showValues?: boolean;
@@ -60,6 +61,7 @@ export const addClusterCommand = (program: Command): void => {
     .option('--data <dir>', 'data directory, with a subdirectory per node', 'data')
     .option('--port <port>', 'client port of the first node; 0 picks free ones', integer, 7400)
     .option('--memory <bytes>', 'memory budget per node, such as 512MiB')
+    .option('--redis-sentinel', 'answer Sentinel commands, so that Redis clients fail over')
     .option('--log-level <level>', 'debug, info, warn, error, silent', oneOf(LOG_LEVELS), 'info')
     .option(
       '--allow-faults',
@@ -108,6 +110,7 @@ const runCluster = async (given: ClusterFlags): Promise<void> => {
     data: flags.data,
     port: flags.port,
     memory,
+    redisSentinel: flags.redisSentinel,
     logLevel: flags.logLevel,
     faults: flags.allowFaults === true ? 'allowed' : 'refused',
     values: flags.showValues === true ? 'shown' : 'hidden',

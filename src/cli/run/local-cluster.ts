@@ -29,6 +29,7 @@ export type LocalClusterOptions = {
   readonly port: number;
   /** Of each node, as `coterie start` takes it. */
   readonly memory?: string | undefined;
+  readonly redisSentinel?: boolean | undefined;
   readonly logLevel: string;
   readonly faults: 'allowed' | 'refused';
   readonly values: 'shown' | 'hidden';
@@ -151,6 +152,9 @@ export class LocalCluster {
     const args = ['start', '--id', id, '--data', join(data, id), '--listen', url.slice(5)];
     args.push('--log-level', logLevel, '--admin', `${HOST}:${admin}`);
     args.push('--redis', new URL(redis).host);
+    // An address from the environment would be the same for all nodes.
+    if (this.#options.redisSentinel === true)
+      args.push('--redis-sentinel', '--redis-advertise', new URL(redis).host);
     const ids = this.#seats.slice(0, founders).map((each) => each.id);
     const listed = ids.map((each, i) => (sites.length === 0 ? each : `${sites[i]}/${each}`));
     if (ids.includes(id)) args.push('--bootstrap', listed.join(','));

@@ -81,6 +81,8 @@ const optionsFrom = (settings: readonly Effective[]): NodeOptions => {
     },
     ...{ id, listen, admin, advertise, bootstrap, site, zone, weight },
     redis: texts['redis'],
+    redisSentinel: values.get('redisSentinel') === true,
+    redisAdvertise: texts['redisAdvertise'],
     memory: numbers['memory'],
     clusterName: texts['cluster'],
     n: numbers['n'],

@@ -6,6 +6,7 @@ import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { integerIn } from '../../core/datatypes/integers.ts';
 import { CommandError, OK } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import { placeText } from '../../core/input/addresses.ts';
 import { busiestOf } from '../../node/clients/client-api/connections.ts';
 import type { SlowEntry, SlowLog } from '../../node/clients/client-api/slow-log.ts';
 import { ADMIN, arrayOf, shown, unknownSubcommand } from './plan.ts';
@@ -14,6 +15,8 @@ import type { Outcome, Plan, RedisConnection, RedisServer } from './plan.ts';
 const utf8 = new TextEncoder();
 const CLIENT_TYPES = new Set(['normal', 'pubsub', 'master', 'replica', 'slave']);
 const SLOWLOG_COUNT = 10n;
+/** Clients expect these fields, which describe parts of Redis that coterie does not have. */
+const UNUSED_FIELDS = 'fd=-1 qbuf-free=0 argv-mem=0 rbs=0 rbp=0 obl=0 oll=0 redir=-1';
 
 const forAdmins = (run: () => Outcome): Plan => ({ type: 'local', run, needs: ADMIN });
 
@@ -23,12 +26,22 @@ const typeOf = ({ subscriptions }: RedisConnection): string =>
 /** The line of CLIENT INFO and CLIENT LIST. */
 export const clientLineOf = (connection: RedisConnection): string => {
   const { id, remote, database, protocol, labels, identity, traffic } = connection;
+  const { local, subscriptions, transaction } = connection;
+  const { idleMs, lastCommand, inputBytes, outputBytes, isReading } = connection.usage;
+  const queuedBytes = transaction?.bytes ?? 0;
   const fields = [
     `id=${id} addr=${remote} db=${database} resp=${protocol}`,
     ...['name', 'lib-name', 'lib-ver'].map((name) => `${name}=${labels.get(name) ?? ''}`),
     `age=${Math.floor(traffic.ageMs / 1000)} flags=${typeOf(connection) === 'pubsub' ? 'P' : 'N'}`,
     `user=${identity.token?.replace(/[^!-~]/g, '_') ?? 'default'}`,
     `tot-cmds=${traffic.requests} tot-net-in=${traffic.bytesIn} tot-net-out=${traffic.bytesOut}`,
+    `laddr=${placeText(local)} idle=${Math.floor(idleMs / 1000)} cmd=${lastCommand ?? 'NULL'}`,
+    `sub=${subscriptions.sizeOf('channel')} psub=${subscriptions.sizeOf('pattern')}`,
+    `ssub=${subscriptions.sizeOf('shard')} multi=${transaction?.size ?? -1}`,
+    `qbuf=${inputBytes} multi-mem=${queuedBytes} omem=${outputBytes}`,
+    `tot-mem=${inputBytes + queuedBytes + outputBytes}`,
+    `events=${isReading ? 'r' : ''}${outputBytes > 0 ? 'w' : ''}`,
+    UNUSED_FIELDS,
   ];
   return `${fields.join(' ')}\n`;
 };

@@ -8,6 +8,7 @@ import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { CommandError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import type { HostAndPort } from '../../core/input/addresses.ts';
 import type { Connected } from '../../node/clients/client-api/connections.ts';
 import type { Config } from '../../node/runtime/config/config.ts';
 import type { Mailboxes } from '../../node/features/pubsub/mailboxes.ts';
@@ -104,10 +105,23 @@ export type PortCommand = {
 
 export type PortCommands = Readonly<Record<string, PortCommand>>;
 
+export type ConnectionUsage = {
+  /** The time since the client last sent something. */
+  readonly idleMs: number;
+  /** It is undefined unless the port knows that command. */
+  readonly lastCommand: string | undefined;
+  /** The bytes of a command that has arrived in part, and of replies that wait for the socket. */
+  readonly inputBytes: number;
+  readonly outputBytes: number;
+  readonly isReading: boolean;
+};
+
 export type RedisConnection = Connected & {
   readonly server: RedisServer;
   readonly id: number;
   readonly remote: string;
+  readonly local: HostAndPort;
+  readonly usage: ConnectionUsage;
   protocol: Protocol;
   /** What the client has said of itself: `name`, `lib-name` and `lib-ver`. */
   readonly labels: Map<string, string>;
@@ -158,7 +172,12 @@ export type NodeFacts = KeyFacts & {
   nowMs(): number;
 };
 
+/** Without `advertise`, a node names the address at which the connection reached it. */
+export type SentinelOptions = { readonly advertise?: HostAndPort | undefined };
+
 export type RedisServer = {
+  /** It is undefined while `redisSentinel` is off. */
+  readonly sentinel?: SentinelOptions | undefined;
   readonly config: Config;
   readonly trace: Trace;
   readonly requests: NodeRequests;

@@ -68,6 +68,10 @@ export class Subscriptions implements MailboxReader {
     return this.#countOf('channel') + this.#countOf('shard');
   }
 
+  sizeOf(kind: TopicKind): number {
+    return this.#names[kind].size;
+  }
+
   get hasMessages(): boolean {
     return this.#writer.isWithinMessage || (this.#opened?.bytes ?? 0) > 0;
   }

@@ -15,11 +15,13 @@ import { local, shown, unsupported } from './plan.ts';
 import type { Plan, PlanNeed, PortCommand, RedisConnection } from './plan.ts';
 import { PUBSUB_COMMANDS, checkSubscribed } from './pubsub-commands.ts';
 import { SCRIPT_COMMANDS } from './script-commands.ts';
+import { SENTINEL_COMMANDS } from './sentinel-commands.ts';
 import { SERVER_COMMANDS } from './server-commands.ts';
 import { SET_ALGEBRA_COMMANDS } from './set-algebra.ts';
 import { NEVER_QUEUED, TRANSACTION_COMMANDS } from './transaction.ts';
 
-export const PORT_COMMANDS: ReadonlyMap<string, PortCommand> = new Map(
+/** A node without `redisSentinel` has only these. */
+export const STANDALONE_COMMANDS: ReadonlyMap<string, PortCommand> = new Map(
   Object.entries({
     ...KEY_COMMANDS,
     ...SET_ALGEBRA_COMMANDS,
@@ -31,6 +33,11 @@ export const PORT_COMMANDS: ReadonlyMap<string, PortCommand> = new Map(
     ...SERVER_COMMANDS,
   }),
 );
+
+export const PORT_COMMANDS: ReadonlyMap<string, PortCommand> = new Map([
+  ...STANDALONE_COMMANDS,
+  ...Object.entries(SENTINEL_COMMANDS),
+]);
 
 const QUEUED = local((): Result => ({ type: 'status', text: 'QUEUED' }));
 
@@ -98,11 +105,14 @@ const badExec = (text: string, connection: RedisConnection): Plan => {
 const checkedCommand = (
   name: string,
   words: readonly Uint8Array[],
-  { access }: RedisConnection,
+  { access, server }: RedisConnection,
 ): PortCommand => {
-  const command = PORT_COMMANDS.get(name);
+  const command = server.commands.get(name);
   if (command === undefined) {
-    throw new CommandError(unsupported(`unknown command '${shown(words[0]!)}'`));
+    const hint = PORT_COMMANDS.has(name)
+      ? '; it needs the setting redisSentinel (--redis-sentinel)'
+      : '';
+    throw new CommandError(unsupported(`unknown command '${shown(words[0]!)}'${hint}`));
   }
   if (words.length <= command.argsMin || words.length - 1 > command.argsMax) {
     throw new CommandError(wrongArity(name));

@@ -63,6 +63,11 @@ export class Transaction {
       : OPERATION_COMMANDS_MAX;
   }
 
+  /** The number of queued commands. */
+  get size(): number {
+    return this.#replies.length;
+  }
+
   /** The memory that it takes, roughly. */
   get bytes(): number {
     return this.#bytes;

@@ -93,6 +93,7 @@ export class RedisClients {
     };
     const events = port.accept({
       remote: 'client:1',
+      local: { host: 'node', port: 6379 },
       write,
       writeShared: (parts) => parts.forEach(write),
       bufferedBytes: () => 0,

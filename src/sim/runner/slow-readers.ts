@@ -132,6 +132,7 @@ const REFUSAL = `-${WAITED_TOO_LONG.text}`;
 
 const IGNORED = {
   remote: 'client:2',
+  local: { host: 'node', port: 6379 },
   writeShared: (): void => undefined,
   setReading: (): void => undefined,
   end: (): void => undefined,

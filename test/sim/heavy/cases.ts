@@ -234,7 +234,8 @@ const REDIS_CASES = [
   ...['HELLO 2', 'AUTH token', 'QUIT', 'RESET', 'SELECT 1', 'CLIENT INFO', 'TIME'].map((line) =>
     one(line),
   ),
-  ...['CLIENT LIST', 'SLOWLOG GET -1'].map((line) => one(line)),
+  ...['CLIENT LIST', 'SLOWLOG GET -1', 'ROLE'].map((line) => one(line)),
+  one('SENTINEL MASTER', [VALUE]),
   one('CLIENT LIST ID', times(WORDS, String)),
   { error: /cluster support disabled/, ...one('READONLY') },
   ...['PING', 'ECHO'].map((command) => one(command, [VALUE])),

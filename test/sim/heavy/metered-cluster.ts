@@ -43,6 +43,7 @@ class Socket {
 
   stream = {
     remote: 'client:1',
+    local: { host: 'node', port: 6379 },
     write: (bytes) => this.#take(Buffer.from(bytes)),
     writeShared: (parts) => parts.forEach((part) => this.#take(part)),
     send: (frame) => this.#take(frame),
@@ -159,6 +160,7 @@ export class MeteredCluster {
       clock,
       trace: { log: () => undefined },
       engine,
+      sentinel: {},
       sha1: (bytes) => hash('sha1', bytes),
     });
     node.extend({ on: { housekeeping: () => this.#port.review() } });

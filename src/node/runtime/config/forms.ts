@@ -58,6 +58,17 @@ export const FORMS: Readonly<Record<string, Form>> = {
       return tls === undefined || scheme === 'wss' ? place(rest) : undefined;
     },
   },
+  redisAdvertise: {
+    expected: 'host:port that clients can connect to, such as a.example:6379',
+    read: (raw) => {
+      const text = String(raw)
+        .trim()
+        .replace(/^rediss?:\/\//i, '');
+      const found = /^(?:[\w.-]+|\[.+\]):\d+$/.test(text) ? parseListenAddress(text) : undefined;
+      const isReachable = found !== undefined && found.port > 0 && !/^[0.:]+$/.test(found.host);
+      return isReachable ? placeText(found) : undefined;
+    },
+  },
   advertise: {
     ...NODE_ADDRESS,
     // A port alone means loopback, where no other machine finds this node.

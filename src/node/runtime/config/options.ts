@@ -49,6 +49,12 @@ export const OPTIONS = {
     'host:port for Redis clients, such as `127.0.0.1:6379`, or `off`. Port 0 picks a free one.',
     'off',
   ),
+  redisSentinel: flag(
+    'Answer Sentinel commands on the Redis port, so that Redis clients fail over without a proxy. The node then closes its Redis connections when it stops being writable.',
+  ),
+  redisAdvertise: text(
+    'host:port at which Sentinel clients reach this node, for NAT, mapped ports or TLS names. Requires redisSentinel. Default: the local address of each connection.',
+  ),
   memory: {
     kind: 'bytes',
     min: 0,
