@@ -12,7 +12,7 @@ export const NOT_ASKED = ' could not be asked: ';
  * `asked` is the status of the node that the user addressed, and `others` are current ones of any
  * nodes. `found` are the caller's own notes.
  *
- * Findings come with causes first: credentials, lost nodes and links, and then the rest.
+ * Findings come with causes first: credentials, lost nodes and links, full disks, and then the rest.
  */
 export const verdictOf = (
   asked: Status,
@@ -36,6 +36,7 @@ export const verdictOf = (
         notes.find((note) => note.startsWith(node.id + NOT_ASKED)) ?? lossOf(node, status, views),
     ),
     ...cutLinkNotes(views),
+    ...notes.filter(isAboutFullDisk),
     ...siteFindings(status, views),
     ...notes,
   ];
@@ -91,6 +92,8 @@ const siteFindings = (status: Status, views: readonly Status[]): readonly string
   const linked = views.filter(({ siteLinks }) => siteLinks !== undefined);
   return siteNotes(status, siteFigures(status, linked));
 };
+
+const isAboutFullDisk = (note: string): boolean => /^the [a-z ]+ of \S+ is full: /.test(note);
 
 /** Each node words this note with its own figures. */
 const isAboutReaping = (finding: string): boolean => finding.startsWith('reaping waits');

@@ -88,4 +88,16 @@ verdicts('writes need W nodes of the site that are reachable and not full', () =
   assert.deepEqual(accepted, [true, false, true, false, false, true]);
 });
 
+verdicts('full disks come before the warnings of other nodes', () => {
+  const full = (id, limit) =>
+    inOneSite(id, { diskFull: true, notes: [`the ${limit} of ${id} is full: it takes no writes`] });
+  const a1 = inOneSite('a1', { notes: ['a1 was overloaded'] });
+  assert.deepEqual(said(a1, full('a2', 'disk'), full('b1', 'address space')), [
+    '3 of 3 up, a1 accepts no writes, 3 things to look at',
+    'the disk of a2 is full',
+    'the address space of b1 is full',
+    'a1 was overloaded',
+  ]);
+});
+
 verdicts.run();
