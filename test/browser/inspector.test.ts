@@ -531,9 +531,14 @@ inspector('a cluster that accepts no writes is red on every view', async () => {
     await view(name);
     await says(page.locator(`[data-view=${name}]`).locator(outage), 'n1 accepts no writes');
   }
+  await view('ring');
+  await page.setViewportSize({ width: 390, height: 844 });
+  const first = (await outage.locator('li').nth(0).boundingBox())!;
+  const second = (await outage.locator('li').nth(1).boundingBox())!;
   await press('start');
   await view('ring');
   await says(page.locator('.verdict:not(.failed)'), '3 of 3 up');
+  assert.ok(second.y > first.y + first.height + 2, 'wrapped findings are set apart on a phone');
 });
 
 inspector('a paused node is silent, and the node that serves the page is known again', async () => {
