@@ -15,6 +15,7 @@ import type { NodeOptions } from './server/node-options.ts';
 import { openRedis } from './server/redis.ts';
 import { openLinks } from './server/start-links.ts';
 import { observersOf } from './server/start-observers.ts';
+import type { StartNode } from './server/start-options.ts';
 import { partsOf } from './server/start-parts.ts';
 import { planStart } from './server/start-plan.ts';
 import { NodeSecurity } from './server/start-security.ts';
@@ -28,6 +29,8 @@ import type { TemporaryNodeOptions } from './server/temporary-node.ts';
 
 export { CoterieError } from './core/base/errors.ts';
 export { DataDirectoryError } from './adapters/data-lock.ts';
+export { bytes, cbor, json, text } from './client/datatypes/codecs.ts';
+export type { Codec } from './client/datatypes/codecs.ts';
 export type { LocalClientOptions } from './client/calls/options.ts';
 export type { NodeOptions } from './server/node-options.ts';
 export type { TemporaryNodeOptions } from './server/temporary-node.ts';
@@ -60,7 +63,7 @@ export type RunningNode = {
  * node. Throws RangeError for invalid options, DataDirectoryError if the directory stays in use or
  * belongs to another node or cluster, and the system's error if it cannot listen on the address.
  */
-export const startNode = async (
+export const startNode: StartNode<RunningNode> = async (
   given: NodeOptions | TemporaryNodeOptions,
 ): Promise<RunningNode> => {
   if (given.temporary === true) return startTemporary(given, startNode);

@@ -273,7 +273,7 @@ packaging(
 
 /** What a program may call, by entry: what only the house itself needs has its place elsewhere. */
 const OFFERED: Readonly<Record<string, readonly string[]>> = {
-  coterie: ['CoterieError', 'DataDirectoryError', 'startNode'],
+  coterie: ['CoterieError', 'DataDirectoryError', 'bytes', 'cbor', 'json', 'startNode', 'text'],
   'coterie/client': [
     ...['CoterieError', 'addWinsMap', 'bytes', 'cbor', 'connect', 'counter', 'json'],
     ...['lastWriteWins', 'maximum', 'minimum', 'observedRemoveSet', 'signToken', 'sortKey'],

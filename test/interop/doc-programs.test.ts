@@ -49,11 +49,19 @@ for (const program of programs) {
   );
 }
 
-documents("json takes its type from the input of zod's schema", () => {
+documents("json takes its type from zod's schema, and mocks and founders compile", () => {
   writeFileSync(
     join(project, 'typed.mts'),
     `import { connect, json } from 'coterie/client';
+    import type { TypedValues } from 'coterie/client';
+    import { startNode, text, type NodeOptions, type TemporaryNodeOptions } from 'coterie';
     import { z } from 'zod';
+    const node = await startNode({ temporary: true, bootstrap: ['n1'] });
+    export const mock: typeof startNode = async (_: NodeOptions | TemporaryNodeOptions) => node;
+    export const wrapper: typeof startNode = (options) => startNode(options);
+    export const founders = (options: Parameters<typeof startNode>[0]) => options.bootstrap?.split(',');
+    const { value, ...withoutValue } = await node.client().as(text).nearCache().get('a');
+    export const read: TypedValues<string> = withoutValue;
     const users = connect('').as(json(z.object({ age: z.string().transform(Number) })));
     export const age: string = (await users.get('a')).values[0].age;
     // @ts-expect-error
