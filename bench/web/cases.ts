@@ -13,7 +13,14 @@ export const PAGES = [
   { name: 'page: reads and renews its session', path: '/renew' },
   { name: 'page: changes its session', path: '/change' },
   { name: 'page: reads 30 keys', path: '/items' },
+  { name: 'page: reads 30 keys, near cache', path: '/cached-items' },
 ] as const;
+
+/** Its cache holds a hundredth of the keys, so nearly every read misses. */
+export const UNIFORM = {
+  name: 'uniform reads: near cache beside get',
+  keysMax: KEYS / 100,
+} as const;
 
 type Burst = {
   readonly name: string;

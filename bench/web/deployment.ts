@@ -7,6 +7,7 @@ import { NODE_FLAGS } from '../../src/cli/run/node-flags.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { HOST, ServerProcesses } from '../peers/system.ts';
 import { connectionTo } from '../peers/valkey.ts';
+import { cpuSoFar } from '../support/processes.ts';
 import { Worker } from '../support/worker.ts';
 import type { Question } from './application.ts';
 import { KEYS, VALUE, keyAt } from './cases.ts';
@@ -31,9 +32,15 @@ export class Deployment {
   readonly applications: Application[] = [];
   readonly #dir: string;
   readonly #running: { stop(): Promise<void> }[] = [];
+  readonly #pids: number[] = [];
 
   constructor(dir: string) {
     this.#dir = dir;
+  }
+
+  /** The CPU time so far of all nodes and applications. */
+  get cpuSeconds(): number {
+    return cpuSoFar(this.#pids).seconds;
   }
 
   installPackages(): void {
@@ -50,6 +57,7 @@ export class Deployment {
     const nodes = new Nodes({ nodes: 3, program, redisPorts: [redisPort!] }, urls);
     this.#running.push(nodes);
     for (const index of [0, 1]) nodes.launch(index);
+    this.#pids.push(...nodes.pids);
     const node = {
       id: 'n3',
       dataDir: mkdtempSync(join(this.#dir, 'n3-')),
@@ -88,6 +96,7 @@ export class Deployment {
       NODE_FLAGS,
     );
     this.#running.push(worker);
+    this.#pids.push(worker.pid);
     const port = await worker.ask({ type: 'start', way, packages: this.#dir });
     this.applications.push({ name, way, worker, url: `http://${HOST}:${port}` });
   }

@@ -16,7 +16,7 @@ import { median, sum } from '../support/numbers.ts';
 import { reportFailure } from '../support/processes.ts';
 import { writeJson } from '../support/table.ts';
 import { warmUntilLevel } from '../support/warm-up.ts';
-import { BURSTS, PAGES, PASSES, SMALL_STORE_KEYS } from './cases.ts';
+import { BURSTS, PAGES, PASSES, SMALL_STORE_KEYS, UNIFORM } from './cases.ts';
 import { Deployment, fill } from './deployment.ts';
 import type { Application } from './deployment.ts';
 import { wrk } from './wrk.ts';
@@ -99,6 +99,20 @@ const burstEntrants = (
     },
   }));
 
+const uniformEntrants = (_: typeof UNIFORM, { name, way, worker }: Application): Entrant[] => {
+  const cpuUsOf = async (isCached: boolean, forMs: number): Promise<number> => {
+    const before = deployment.cpuSeconds;
+    const reads = await worker.ask({ type: 'uniform', isCached, forMs });
+    return ((deployment.cpuSeconds - before) * 1e6) / reads;
+  };
+  const play = async (seconds: number): Promise<Turn> => {
+    const plain = await cpuUsOf(false, 500 * seconds);
+    const cached = await cpuUsOf(true, 500 * seconds);
+    return { perSecond: 1e6 / cached, figures: [plain, cached, cached / plain], failed: 0 };
+  };
+  return way.type === 'redis' ? [] : [{ way: name, play }];
+};
+
 const passEntrants = ({ run }: (typeof PASSES)[number], { name, way }: Application): Entrant[] => {
   if (way.type !== 'redis') return [];
   const play = async (): Promise<Turn> => {
@@ -156,7 +170,7 @@ const measure = async <Case extends { readonly name: string }>(
 
 try {
   const cases: readonly object[] = chosen(
-    [...PASSES, ...PAGES, ...BURSTS],
+    [...PASSES, ...PAGES, ...BURSTS, UNIFORM],
     ({ name }) => name,
     flags.only,
   );
@@ -172,8 +186,10 @@ try {
   else await deployment.addValkey(program);
   await measure('ms', PASSES.filter(isChosen), passEntrants);
   await deployment.fill();
-  await measure('a second; p99 in ms', PAGES.filter(isChosen), pageEntrants);
   await measure('ms', BURSTS.filter(isChosen), burstEntrants);
+  await measure('CPU µs of a get; cached; ratio', [UNIFORM].filter(isChosen), uniformEntrants);
+  // The cached page is last, since its watches would add to the cost of the other cases.
+  await measure('a second; p99 in ms', PAGES.filter(isChosen), pageEntrants);
   if (flags.json !== undefined) writeJson(flags.json, { options: flags, results });
 } catch (error) {
   await reportFailure(error);

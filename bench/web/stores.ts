@@ -18,9 +18,14 @@ export type Way =
   | { readonly type: 'redis'; readonly url: string };
 
 /** A read throws unless it has found all of its keys. */
-export type Store = {
+export type Reads = {
   readonly get: (key: string) => Promise<void>;
   readonly getMany: (keys: readonly string[]) => Promise<void>;
+};
+
+export type Store = Reads & {
+  /** The Redis clients, and a build without a near cache, read uncached. */
+  readonly cached: (keysMax: number) => Reads | undefined;
   readonly set: (key: string, value: string) => Promise<unknown>;
   readonly sessions: (options: sessions.SessionStoreOptions) => Promise<object>;
 };
@@ -29,11 +34,19 @@ const check = (isFound: boolean): void => {
   if (!isFound) throw new Error('a key is missing');
 };
 
+const readsOf = (cache: clients.NearCache): Reads => ({
+  get: async (key) => check((await cache.get(key)).text() !== undefined),
+  getMany: async (keys) => {
+    for (const read of await cache.getAll(keys)) check(read.text() !== undefined);
+  },
+});
+
 const redisStore = (url: string, required: NodeJS.Require): Store => {
   const redis = connectionTo(url);
   return {
     get: async (key) => check((await redis.get(key)) !== null),
     getMany: async (keys) => check(!(await redis.mget(...keys)).includes(null)),
+    cached: () => undefined,
     set: (key, value) => redis.set(key, value),
     sessions: async () => {
       const client: unknown = await required('redis').createClient({ url }).connect();
@@ -57,6 +70,7 @@ export const openerOf = async (way: Way, required: NodeJS.Require): Promise<() =
         check(values.text() !== undefined);
       }
     },
+    cached: (keysMax) => ('nearCache' in db ? readsOf(db.nearCache({ keysMax })) : undefined),
     set: (key, value) => db.set(key, value),
     sessions: async (options) => new (coterieStore(required('express-session')))(db, options),
   });
