@@ -9,7 +9,7 @@ import type { Clock } from '../../ports/clock.ts';
 import { Newest } from '../datatypes/newest.ts';
 
 const CANDIDATES_PER_ENTRY = knob('cache.candidatesPerEntry', 2, [1]);
-const READS_PER_EVICTION = knob('cache.readsPerEviction', 32, [1, 4]);
+const READS_PER_EVICTION = knob('cache.readsPerEviction', 100, [1, 4]);
 
 export class CacheAdmission {
   readonly #clock: Clock;

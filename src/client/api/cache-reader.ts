@@ -13,6 +13,7 @@ import type { Executor, Timed } from './executor.ts';
 import type { Internals } from './internals.ts';
 import { PauseDetector } from './pause-detector.ts';
 import type { Reader } from './reader.ts';
+import { RequestSlots, waitFor, withHalfTheTime } from './request-slots.ts';
 import { expected } from './requests.ts';
 import { mayPass } from './watch-loop.ts';
 import { watchRequestOf } from './watches.ts';
@@ -33,7 +34,7 @@ export type NearCacheStats = {
 /** A request in flight, as the callers who share it. They get nothing if it fails. */
 type Miss = ((read: Values | undefined) => void)[];
 
-const OPENING_MAX = knob('cache.openingWatches', 64, [1, 2]);
+const REQUESTS_MAX = knob('cache.requestsInFlight', 128, [1, 3]);
 /** No watch is opened for this long after a transient failure, or after any other. */
 const SHORT_BACKOFF_MS = knob('cache.shortBackoffMs', 1000, [10]);
 const LONG_BACKOFF_MS = knob('cache.longBackoffMs', 30_000, [500]);
@@ -45,6 +46,7 @@ export class CacheReader implements CacheListener {
   readonly #keysMax: number;
   readonly #entries: CacheEntries;
   readonly #admission: CacheAdmission;
+  readonly #slots: RequestSlots;
   readonly #pauses: PauseDetector;
   /** A miss that is removed from here still answers its callers, but fills no entry. */
   readonly #misses = new Map<Key, Miss>();
@@ -56,6 +58,7 @@ export class CacheReader implements CacheListener {
     this.#reader = reader;
     this.#isBypassed = caching.isBypassed;
     this.#keysMax = keysMax;
+    this.#slots = new RequestSlots(executor.clock, REQUESTS_MAX.value);
     this.#admission = new CacheAdmission(executor.clock, keysMax);
     this.#entries = new CacheEntries(bytesMax, () => {
       this.#counts.evictions += 1;
@@ -86,7 +89,7 @@ export class CacheReader implements CacheListener {
     const hit = isDirect ? undefined : this.#hit(key);
     if (hit) return Promise.resolve(hit);
     this.#counts.misses += 1;
-    if (isDirect) return this.#get(key, timed);
+    if (isDirect) return this.#getAlone(key, timed);
     const miss = this.#misses.get(key);
     return miss ? this.#join(key, miss, timed) : this.#lead(key, timed);
   }
@@ -127,20 +130,27 @@ export class CacheReader implements CacheListener {
     return this.#reader.read(this.#reader.newGet(key, timed, 'one-owner'), timed);
   }
 
+  async #getAlone(key: Key, timed: Timed): Promise<Values> {
+    await this.#slots.take(timed);
+    return this.#get(key, timed).finally(() => this.#slots.release());
+  }
+
   /** Sends the request that later callers share. */
   async #lead(key: Key, timed: Timed): Promise<Values> {
     const miss: Miss = [];
     this.#misses.set(key, miss);
     this.#pauses.start();
+    await this.#slots.take(timed);
     let read: Values | undefined;
     try {
-      const mayOpen = this.#opening < Math.min(OPENING_MAX.value, this.#keysMax);
+      const mayOpen = this.#opening < this.#keysMax;
       if (mayOpen && this.#admission.admits(key)) read = await this.#fill(key, miss, timed);
       if (read) return read;
       read = await this.#get(key, timed);
       if (this.#mayKeep(key, miss, read)) this.#admission.nominate(key);
       return read;
     } finally {
+      this.#slots.release();
       if (this.#misses.get(key) === miss) this.#misses.delete(key);
       // The read of a strong key is linearizable only for the caller who started it.
       const shared = this.#executor.isStrong(key) ? undefined : read;
@@ -150,20 +160,10 @@ export class CacheReader implements CacheListener {
 
   /** Each caller keeps its own deadline and signal, which its get reports without sending anything. */
   async #join(key: Key, miss: Miss, timed: Timed): Promise<Values> {
-    const { clock } = this.#executor;
-    const { deadlineMs, signal } = timed;
-    const shared = await new Promise<Values | undefined>((resolve) => {
-      const answer = (read?: Values): void => {
-        clock.clearTimeout(timer);
-        signal?.removeEventListener('abort', giveUp);
-        resolve(read);
-      };
-      const giveUp = (): void => answer();
-      const timer = clock.setTimeout(giveUp, Math.max(0, deadlineMs - clock.monotonicMs()));
-      signal?.addEventListener('abort', giveUp);
-      miss.push(answer);
-    });
-    return shared ?? this.#get(key, timed);
+    const shared = await waitFor<Values>(this.#executor.clock, timed, (answer) =>
+      miss.push(answer),
+    );
+    return shared ?? this.#getAlone(key, timed);
   }
 
   #mayKeep(key: Key, miss: Miss, read: Values): boolean {
@@ -175,7 +175,7 @@ export class CacheReader implements CacheListener {
   async #fill(key: Key, miss: Miss, timed: Timed): Promise<Values | undefined> {
     const { clock, caches } = this.#executor;
     const { releases } = caches;
-    const half = { ...timed, deadlineMs: (clock.monotonicMs() + timed.deadlineMs) / 2 };
+    const half = withHalfTheTime(clock, timed);
     this.#admission.forget(key);
     this.#opening += 1;
     this.#entries.evict(this.#keysMax - this.#opening);

@@ -153,7 +153,7 @@ story(
     for (const key of keysOf(32, 'twice')) await warm(cache, 'hot', key);
     const { keys, hits, evictions } = cache.stats();
     assert.deepEqual([keys, hits], [4, 64]);
-    assert.ok(evictions > 4 && evictions <= 8, `${evictions} evictions`);
+    assert.equal(evictions, 5);
   },
   { keysMax: 4 },
 );
@@ -220,6 +220,17 @@ story('no entry outlasts a pause of the process', async ({ cache, clock, world }
     await cache.get(how);
     assert.equal(cache.stats().hits, 0);
   }
+});
+
+story('a burst of misses queues in the cache', async ({ cache, sent, world, after }) => {
+  world.hosts[0].clock.pause(200);
+  const pages = Promise.all(keysOf(5).map((page) => cache.getAll(keysOf(30, page))));
+  await after(100);
+  assert.equal(sent.length, 128);
+  await assert.rejects(cache.get('late', { timeoutMs: 20 }), { code: 'TIMEOUT' });
+  await after(500);
+  assert.equal(sent.length, 151);
+  await pages;
 });
 
 story('a node without watches is read with get', async ({ cache, link }) => {
