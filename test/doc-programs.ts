@@ -68,9 +68,10 @@ export const PROGRAMS = documents.flatMap((document) => {
     const code = joined(blocks.map(([, example]) => example));
     return { document, line: 1, file: 'examples.mjs', code, packages: [] };
   }
-  // interop/pm2.test.ts runs the program that needs pm2.
+  // interop/pm2.test.ts runs the program that needs pm2, and interop/sentinel.test.ts the
+  // Sentinel clients.
   return blocks
-    .filter(([, code]) => !code.includes('NODE_APP_INSTANCE'))
+    .filter(([, code]) => !/NODE_APP_INSTANCE|sentinels:|createSentinel/.test(code))
     .map(({ 1: code, index }) => {
       const line = text.slice(0, index).split('\n').length;
       const file = /^ *\/\/ ([\w-]+\.mjs)\b/.exec(code)?.[1] ?? `line-${line}.mjs`;

@@ -10,7 +10,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
-import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
 import { CA, N1_CERT, N1_KEY } from '../live/certificates.ts';
@@ -37,8 +36,9 @@ const added = await cli(['token', 'add', '--file', tokens, '--name', 'app', '--r
 const token = added.stdout.trim();
 
 const manual = readFileSync(new URL('../../../src/docs/redis.md', import.meta.url), 'utf8');
-const [section] = /^## Behind a load balancer\n.*?^## /ms.exec(manual);
+const [section] = /^#+ Behind a load balancer\n.*?^#/ms.exec(manual);
 const [plain, tlsLine] = [...section.matchAll(/^```text\n(.*?)^```/gms)].map(([, text]) => text);
+const [, drainMs] = /--drain-timeout-ms (\d+)/.exec(section);
 
 const startNode = async (name, id, flags) => {
   const node = launch([
@@ -81,9 +81,9 @@ const startHaproxy = (config) => {
 const A_IS_DOWN = /redis\/a is DOWN(?!.*redis\/a is UP)/s;
 const A_IS_UP = new RegExp(`^(?!.*${A_IS_DOWN.source})`, 's');
 
-for (const [name, config, flags, clientOptions] of [
-  ['plain', plain, [], {}],
-  ['TLS', plain.replace(/^(?= {2}server)/m, tlsLine), tlsFlags, { tls: { ca: CA } }],
+for (const [name, config, flags, clientOptions, signal] of [
+  ['plain', plain, [], {}, 'SIGSTOP'],
+  ['TLS', plain.replace(/^(?= {2}server)/m, tlsLine), tlsFlags, { tls: { ca: CA } }, 'SIGKILL'],
 ]) {
   haproxy(`${name}: clients get only nodes that take writes, and outlast one`, async () => {
     const a = await startNode(name, 'a', flags);
@@ -116,7 +116,7 @@ for (const [name, config, flags, clientOptions] of [
     await serves();
     // The first health check may have found node `a` down, if `a` had not met `b` yet.
     await logged(A_IS_UP);
-    await a.end('SIGKILL');
+    a.child.kill(signal);
     await logged(A_IS_DOWN);
     await serves();
   });
@@ -132,6 +132,7 @@ const startDeployment = async () => {
     startNode('deploy', id, [
       ...'--bootstrap=a,b,c --default-w=2 --default-r=2 --strong=lock:'.split(' '),
       '--request-timeout-ms=30000',
+      `--drain-timeout-ms=${drainMs}`,
       `--listen=${urls[at].slice(5)}`,
       `--redis=${redisAt(id)}`,
       ...urls.map((url) => `--seed=${url}`),
@@ -216,7 +217,7 @@ haproxy('two deploys fail no request, and none counts twice', async () => {
 
 haproxy('it cuts no connection of a node that may still be draining', () => {
   const [, seconds, fall] = /inter (\d+)s fall (\d+)/.exec(plain);
-  assert.ok((fall - 1) * seconds * 1000 > DEFAULT_CONFIG.drainTimeoutMs);
+  assert.ok((fall - 1) * seconds * 1000 > Number(drainMs));
 });
 
 haproxy.run();

@@ -6,6 +6,7 @@ import redis
 db = redis.Redis.from_url(sys.argv[1], client_name="python")
 assert db.ping() and db.client_getname() == "python"
 assert db.info()["server_name"] == "coterie"
+assert db.client_info()["multi"] == -1 and db.client_info()["name"] == "python"
 assert db.command()["get"]["arity"] == 2
 
 assert db.set("py:bytes", bytes(range(256)), ex=1000)

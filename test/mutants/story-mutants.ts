@@ -769,6 +769,49 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/client/api/cache-reader', 'return isCurrent &&', 'return']],
     story: ['test/client/api/near-cache', 'before an own write'],
   },
+  {
+    name: 'a partitioned node that keeps its Redis clients (D7)',
+    changes: [['src/redis/port-failover', 'this.#look(0);', '']],
+    story: ['test/sim/sentinel-stories', 'each network partition'],
+  },
+  {
+    name: 'a failover that closes connections repeatedly (D7)',
+    changes: [
+      [
+        'src/redis/port-failover',
+        "this.#state === 'closed' && isWritable",
+        "this.#state === 'closed'",
+      ],
+    ],
+    story: ['test/sim/sentinel-stories', 'each network partition'],
+  },
+  {
+    name: 'a failover that drops pending replies (D7)',
+    changes: [['src/redis/port-failover', 'session.endInput();', "session.cut('unserved');"]],
+    story: ['test/sim/sentinel-stories', 'loses no reply'],
+  },
+  {
+    name: 'a failover without a grace period (D7)',
+    changes: [['src/redis/port-failover', 'if (ms >= GRACE_MS.value)', 'if (true)']],
+    story: ['test/sim/sentinel-stories', 'stall of all peers'],
+  },
+  {
+    name: 'a failover without the setting (D7)',
+    changes: [['src/redis/port-failover', 'this.#parts.sentinel === undefined', 'false']],
+    story: ['test/sim/sentinel-stories', 'without the setting'],
+  },
+  {
+    name: 'a failover for stepping aside (D7)',
+    changes: [
+      ['src/redis/redis-port', 'node.takesOperations', 'node.takesOperations && !node.isAside'],
+    ],
+    story: ['test/sim/sentinel-stories', 'stepping aside'],
+  },
+  {
+    name: 'a master that is not writable (D7)',
+    changes: [['src/redis/commands/sentinel-commands', 'server.node.isWritable()', 'true']],
+    story: ['test/sim/sentinel-stories', 'names no master'],
+  },
   // A command that is dropped with its connection has an unknown outcome.
   {
     name: 'a close that overtakes the last input (A24)',

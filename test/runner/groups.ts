@@ -132,6 +132,7 @@ const LONG: readonly string[] = [
   'sim/restore-seeds',
   'sim/restore-stories',
   'sim/scrub-stories',
+  'sim/sentinel-stories',
   'sim/set-stories',
   'sim/signed-budgets',
   'sim/signed-requests',
