@@ -14,6 +14,7 @@ import { failed } from '../../node/requests/coordinator/refusals.ts';
 import type { MemoryBudget } from '../../node/requests/memory/memory-budget.ts';
 import type { Node } from '../../node/node.ts';
 import type { ByteStreamEvents } from '../../ports/byte-stream.ts';
+import type { SentinelOptions } from '../../redis/commands/plan.ts';
 import { RedisPort, factsOf } from '../../redis/redis-port.ts';
 import type { ClientHandler } from '../../wire/client-messages.ts';
 import type { OperationReply } from '../../wire/operation-messages.ts';
@@ -49,7 +50,7 @@ export class RedisClients {
     this.#dependencies = dependencies;
   }
 
-  /** There is no reply if the node dies or stops. */
+  /** There is no reply if the node dies, stops or closes the connection. */
   operate(host: Host, transaction: Transaction, hear: (reply: OperationReply) => void): void {
     const { node, clock, id } = host;
     if (node === undefined || node.state === 'draining' || node.state === 'stopped') return;
@@ -75,12 +76,14 @@ export class RedisClients {
   }
 
   #connect(host: Host, node: Node): Connection {
-    const { scenario } = this.#dependencies;
+    const { scenario, world } = this.#dependencies;
     const unanswered = new Set<Transaction>();
     const appliers: Connection['appliers'] = new Map();
     const config = { ...scenario.config, requestTimeoutMs: scenario.timeoutMs };
     const handler = observed(node.handler, { unanswered, appliers });
-    const port = portAt(host, this.#dependencies, config, handler, node.budget);
+    // Every other node closes its connection when it stops being writable (RULES D7).
+    const sentinel = world.hosts.indexOf(host) % 2 === 1 ? {} : undefined;
+    const port = portAt(host, this.#dependencies, config, handler, node.budget, sentinel);
     const waiting: Connection['waiting'] = [];
     let received = '';
     const close = (): void => void this.#connections.delete(node);
@@ -114,6 +117,7 @@ export const portAt = (
   config: Config,
   handler: ClientHandler,
   budget: MemoryBudget,
+  sentinel?: SentinelOptions,
 ): RedisPort => {
   const port = new RedisPort({
     handler,
@@ -131,8 +135,10 @@ export const portAt = (
     admit: undefined,
     engine: undefined,
     sha1: notSimulated,
+    sentinel,
   });
   node!.extend(port.stop);
+  node!.extend(port.failover);
   return port;
 };
 
