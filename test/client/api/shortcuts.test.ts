@@ -1,6 +1,7 @@
 /** `getAll`, `value`, `setJson` and `setIfAbsent`, on simulated nodes. */
 import * as assert from 'node:assert/strict';
 import { json } from '../../../src/client/datatypes/codecs.ts';
+import { signedCluster } from '../../sim/signed-cluster.ts';
 import { suite } from '../../suite.ts';
 import { loseAnswer, simulatedStrong } from '../simulated.ts';
 
@@ -55,5 +56,13 @@ story('setIfAbsent never answers false for its own write', async ({ client, link
   loseAnswer(link, 'operate');
   assert.equal(await client.setIfAbsent('s:k', 'mine'), true);
 });
+
+shortcuts('a signed token allows setIfAbsent', () =>
+  signedCluster(async ({ page, tokenOf }) => {
+    const db = page(tokenOf('42'));
+    assert.equal(await db.setIfAbsent('user:42:a', 'first', { ttlMs: 30_000 }), true);
+    assert.equal(await db.setIfAbsent('user:42:a', 'second'), false);
+  }),
+);
 
 shortcuts.run();
