@@ -48,7 +48,7 @@ const packagesOf = (code) =>
 
 const METHODS_PAGE = 'src/docs/client.md';
 /** browser/pages-guide.test.ts runs it, with the files and nodes that it needs. */
-const BROWSER_PAGE = 'src/docs/guides/pages.md';
+const BROWSER_PAGE = 'src/docs/guides/browser.md';
 const IMPORT = /^import .*\n/gm;
 
 const joined = (examples) =>

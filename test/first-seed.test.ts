@@ -27,7 +27,7 @@ onLinux('changes with the code, and not with pages or tests', () => {
   const seed = seedOf({});
   assert.match(seed, /^\d+\n$/);
   assert.equal(
-    seedOf({ 'src/docs/api.md': 'new', 'actors/README.md': 'new', 'test/suite.ts': 'new' }),
+    seedOf({ 'src/docs/cli.md': 'new', 'actors/README.md': 'new', 'test/suite.ts': 'new' }),
     seed,
   );
   for (const path of ['src/a.ts', 'actors/a.ts']) assert.notEqual(seedOf({ [path]: 'new' }), seed);

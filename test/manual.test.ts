@@ -7,7 +7,7 @@ import { Client } from '../src/client/api/client.ts';
 import { CounterHandle, Handle, MapHandle, SetHandle } from '../src/client/handles/handles.ts';
 import { ListHandle, SortedSetHandle } from '../src/client/handles/ordered-handles.ts';
 import { ROOT, pathsIn } from './checkout.ts';
-import { MONITORING_PAGE, currentMonitoringPage } from './metrics-table.ts';
+import { METRICS_PAGE, currentMetricsPage } from './metrics-table.ts';
 import { suite } from './suite.ts';
 
 const manual = suite('the manual');
@@ -97,7 +97,8 @@ manual('the pages of the API name every option', () => {
     .flatMap((file) => read(`src/${file}`).match(/^export type \w+Options = .*?^};/gms))
     .flatMap((type) => [...type.matchAll(/^ {2}readonly (\w+)/gm)].map(([, name]) => name));
   assert.ok(options.length > 50);
-  assert.deepEqual(missingIn('src/docs/client.md', missingIn('src/docs/api.md', options)), []);
+  const notOfNodes = missingIn('src/docs/guides/embedding.md', options);
+  assert.deepEqual(missingIn('src/docs/client.md', notOfNodes), []);
 });
 
 manual('cli.md names every command', async () => {
@@ -108,15 +109,15 @@ manual('cli.md names every command', async () => {
   assert.deepEqual(missingIn('src/docs/cli.md', names), []);
 });
 
-manual('monitoring.md has the metrics that a node serves', async () => {
+manual('metrics.md has the metrics that a node serves', async () => {
   const remedy = 'npm run build:tests && node dist/test/write-metrics-table.js';
-  const page = await currentMonitoringPage();
-  assert.equal(readFileSync(MONITORING_PAGE, 'utf8'), page, `it is out of date: ${remedy}`);
+  const page = await currentMetricsPage();
+  assert.equal(readFileSync(METRICS_PAGE, 'utf8'), page, `it is out of date: ${remedy}`);
   const defined = filesIn('src', '.ts').flatMap((file) =>
     [...read(file).matchAll(/'(coterie_\w+)'/g)].map(([, name]) => name),
   );
   assert.ok(defined.length > 20);
-  assert.deepEqual(missingIn('src/docs/monitoring.md', defined), []);
+  assert.deepEqual(missingIn('src/docs/metrics.md', defined), []);
 });
 
 manual.run();

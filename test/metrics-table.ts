@@ -1,11 +1,11 @@
-/** The table that ends monitoring.md, made from what a running node serves at `/metrics`. */
+/** The table that ends metrics.md, made from what a running node serves at `/metrics`. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { N1_CERT, N1_KEY } from './live/certificates.ts';
 import { startNode } from './nodes.ts';
 
-export const MONITORING_PAGE = new URL('../../src/docs/monitoring.md', import.meta.url);
+export const METRICS_PAGE = new URL('../../src/docs/metrics.md', import.meta.url);
 const HEAD = '| Metric | Type | Meaning |\n|---|---|---|\n';
 
 /** The node has a certificate, since one metric exists only then. */
@@ -29,11 +29,11 @@ const scrape = async () => {
 };
 
 /** The page as it should be: its text as it is, and a row for each of coterie's own metrics. */
-export const currentMonitoringPage = async () => {
+export const currentMetricsPage = async () => {
   const metrics = (await scrape()).matchAll(/^# HELP (coterie_\w+) (.*)\n# TYPE \1 (\w+)$/gm);
   const rows = [...metrics].map(
     ([, name, help, type]) => `| \`${name}\` | ${type} | ${help.replaceAll('|', '\\|')} |\n`,
   );
-  const [text] = readFileSync(MONITORING_PAGE, 'utf8').split(HEAD);
+  const [text] = readFileSync(METRICS_PAGE, 'utf8').split(HEAD);
   return text + HEAD + rows.toSorted().join('');
 };

@@ -1,5 +1,5 @@
-/** Brings the table of metrics in monitoring.md up to date. */
+/** Brings the table of metrics in metrics.md up to date. */
 import { writeFileSync } from 'node:fs';
-import { MONITORING_PAGE, currentMonitoringPage } from './metrics-table.ts';
+import { METRICS_PAGE, currentMetricsPage } from './metrics-table.ts';
 
-writeFileSync(MONITORING_PAGE, await currentMonitoringPage());
+writeFileSync(METRICS_PAGE, await currentMetricsPage());

@@ -96,9 +96,9 @@ export type NodeOptions = {
   readonly stopping?: 'at-once' | 'hand-over' | undefined;
   /** Keeps the cluster from enabling new features until `coterie features enable`. */
   readonly holdFeatures?: boolean | undefined;
-  /** Lets the system read ahead in the data file (src/docs/operations.md). */
+  /** Lets the system read ahead in the data file (src/docs/limitations.md). */
   readonly readAhead?: boolean | undefined;
-  /** Certificate, cluster secret and tokens (src/docs/operations.md). */
+  /** Certificate, cluster secret and tokens (src/docs/security.md). */
   readonly security?: SecurityFiles | undefined;
   /** Allows listening beyond loopback without proof of who nodes and clients are. */
   readonly insecure?: boolean | undefined;

@@ -30,7 +30,7 @@ micro('every case runs and passes its own check, and the manual has those of --b
   assert.ok(timings.every(({ referenceNs: [before, after] }) => before > 0 && after > 0));
   const { stdout } = bench('--brief', '--compare', file);
   assert.match(stdout, /\| (same|faster|slower|too noisy) +\|$/m);
-  const section = readFileSync(MANUAL, 'utf8').split('## Small parts')[1].split('\n## ')[0];
+  const section = readFileSync(MANUAL, 'utf8').split('## Microbenchmarks')[1].split('\n## ')[0];
   assert.deepEqual(namesIn(section), namesIn(stdout));
 });
 

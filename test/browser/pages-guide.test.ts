@@ -16,7 +16,7 @@ import { MAIN } from '../launch.ts';
 import { suite } from '../suite.ts';
 
 const guide = suite('the guide to web pages');
-const GUIDE = new URL('../../../src/docs/guides/pages.md', import.meta.url);
+const GUIDE = new URL('../../../src/docs/guides/browser.md', import.meta.url);
 const DEADLINE_MS = 30_000;
 const TOKEN_MS = 8000;
 const ODD_NAME = 'ada:<b>x</b>';
@@ -196,7 +196,10 @@ guide('the page says that it is offline while it gets no token, and then catches
 });
 
 guide("the page's token function outlasts an error page, and logs out on a 401", async () => {
-  const text = readFileSync(new URL('../../../src/docs/guides/pages.md', import.meta.url), 'utf8');
+  const text = readFileSync(
+    new URL('../../../src/docs/guides/browser.md', import.meta.url),
+    'utf8',
+  );
   const source = `() => (${/const fetchText = (.*?\n {2}});/s.exec(text)[1]})('/token')`;
   const tab = await ada.tab.context().newPage();
   await tab.goto(`${home}/me`);

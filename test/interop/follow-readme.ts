@@ -1,7 +1,7 @@
 /**
- * Follows README.md in a fresh copy of this checkout, and prints a transcript. readme.test.ts runs it
- * in a network namespace. No registry can be reached there, so `npm ci` and `npm install` link what
- * is installed here. `.ci/run` runs the real ones, and `npm test`.
+ * Follows README.md and the tour in a fresh copy of this checkout, and prints a transcript.
+ * readme.test.ts runs it in a network namespace. No registry can be reached there, so `npm ci` and
+ * `npm install` link what is installed here. `.ci/run` runs the real ones, and `npm test`.
  */
 import * as assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
@@ -66,11 +66,13 @@ const runAndCompare = async (command, comment) => {
   else if (comment !== undefined) assert.equal(output, comment.split(':')[0]);
 };
 
+/** Where the reader saves programs: the checkout, until coterie is installed in a project. */
+let programDir = clone;
+
 const runProgram = async (code) => {
-  const file = /^\/\/ (\S+\.mjs)/.exec(code)?.[1] ?? 'program.mjs';
-  writeFileSync(join(project, file), code);
+  writeFileSync(join(programDir, 'hello.mjs'), code);
   const claimed = [...code.matchAll(/console\.log\(.*\); \/\/ (.*)/g)].map(([, line]) => line);
-  assert.equal(await run(`node ${file}`, project), claimed.join('\n'));
+  assert.equal(await run('node hello.mjs', programDir), claimed.join('\n'));
 };
 
 const checkPage = async (url) => assert.match(await (await fetch(url)).text(), /<!doctype html>/i);
@@ -102,6 +104,7 @@ const STEPS = {
   'npm install': () => {
     mkdirSync(join(project, 'node_modules'), { recursive: true });
     symlinkSync(clone, join(project, 'node_modules/coterie'));
+    programDir = project;
   },
   'coterie put name:alice': async (command) => {
     const outputs = await Promise.all([
@@ -121,15 +124,15 @@ const STEPS = {
   },
 };
 
-/** The text mentions the first again and again, and `.ci/run` runs the others. */
-const NOT_RUN = new Set(['npm start', 'npm ci && npm test', 'npm pack']);
+/** The first two have run by the time the text mentions them, and `.ci/run` runs the others. */
+const NOT_RUN = new Set(['npm start', 'node hello.mjs', 'npm ci && npm test', 'npm pack']);
 const CODE = /^```(\w*)\n(.*?)^```|`((?:coterie|npm|node|kill|redis-cli) [^`]+)`/gms;
 
 const unused = new Set(Object.keys(STEPS));
-const text = readFileSync(join(clone, 'README.md'), 'utf8');
+const text = ['README.md', 'src/docs/guides/tour.md']
+  .map((page) => readFileSync(join(clone, page), 'utf8'))
+  .join('\n');
 for (const [, language, block, inline] of text.matchAll(CODE)) {
-  // It is an excerpt of the guide that browser/pages-guide.test.ts runs.
-  if (language === 'html') continue;
   if (language === 'js') {
     await runProgram(block);
     continue;
@@ -142,5 +145,5 @@ for (const [, language, block, inline] of text.matchAll(CODE)) {
     await (STEPS[step] ?? runAndCompare)(command, comment);
   }
 }
-assert.deepEqual([...unused], [], 'the README no longer has these steps');
+assert.deepEqual([...unused], [], 'the pages no longer have these steps');
 process.exit();

@@ -112,8 +112,8 @@ const follow = async (guide: string, givenPorts = {}): Promise<string> => {
   }
 };
 
-guides('production.md leads to a cluster with metrics, a backup and new nodes', async () => {
-  const output = await follow('production.md');
+guides('deployment.md leads to a cluster with metrics, a backup and new nodes', async () => {
+  const output = await follow('deployment.md');
   assert.match(output, /^# TYPE coterie_/m);
   assert.match(output, /^n2 is gone/m);
   assert.doesNotMatch(output, /certificate\.invalid|"refusedBy"/);

@@ -81,7 +81,7 @@ A node reads its settings from these sources, in order of precedence:
 
 ## Common settings
 
-Most clusters need only these. [Going to production](guides/production.md#write-the-settings) has an example.
+Most clusters need only these. [Deployment](guides/deployment.md#write-the-settings) has an example.
 
 ${tableOf(common)}
 
@@ -107,7 +107,7 @@ Settings marked *live* can change without a restart: \`coterie config set logLev
 
 ## In a program
 
-Pass limits as \`startNode({ config: { replica: { hintsMax: 5000 } } })\`. The other settings are [options of \`startNode\`](api.md) itself, and some have a different name there.
+Pass limits as \`startNode({ config: { replica: { hintsMax: 5000 } } })\`. The other settings are [options of \`startNode\`](guides/embedding.md#startnode) itself, and some have a different name there.
 
 ## Other settings
 
@@ -115,7 +115,7 @@ ${tableOf(others.filter((setting) => !isLimitSetting(setting)))}
 
 ## Limits
 
-Keep the defaults of these limits and intervals unless an error or a measurement points to one. The [glossary](glossary.md) explains their terms. Setting \`memory\` [changes some of the defaults](operations.md#memory).
+Keep the defaults of these limits and intervals unless an error or a measurement points to one. The [glossary](concepts.md#glossary) explains their terms. Setting \`memory\` [changes some of the defaults](operations.md#memory).
 
 ${tableOf(others.filter(isLimitSetting))}
 
