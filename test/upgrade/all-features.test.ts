@@ -64,7 +64,7 @@ const upgradeUnderLoad = async (release, commit, { urls, start, settled, running
       redisMessages(redisUrlOf, 'to-redis'),
     );
   }
-  // Not on a strong key: on a busy machine, and at old nodes, that may time out, as redis.md says.
+  // Not on a strong key: on a busy machine, and at old nodes, that may time out (limitations.md).
   if (enabled.includes('transactions')) workloads.push(redisTransactions(redisUrlOf, siteOf));
   const load = startLoad(workloads);
   const restart = async (at, build) => {

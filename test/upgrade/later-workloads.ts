@@ -10,6 +10,7 @@ import {
   checkTransactions,
   pushInOneTransaction,
 } from '../release/sample-transactions.ts';
+import { pastGoodbye } from './workloads.ts';
 
 const upTo = (steps) => Array.from({ length: steps }, (_, at) => at + 1);
 
@@ -26,16 +27,6 @@ const string = (db, key) => ({
   },
   check: async (reader, steps) => assert.equal((await reader.get(key)).text(), `${steps}`),
 });
-
-/**
- * Sends a change again if a stopping node closed the connection before reading it. Had the change
- * been applied, the workload's check would find it twice.
- */
-const pastGoodbye = (change) =>
-  change().catch((error) => {
-    if (error.code !== 'CONNECTION_LOST' || !error.message.endsWith('going away')) throw error;
-    return change();
-  });
 
 /** The elements are so long that the list soon lies in segments. */
 const list = (db, key) => ({

@@ -17,13 +17,30 @@ const upTo = (steps) => Array.from({ length: steps }, (_, at) => padded(at + 1))
 
 /**
  * A node of this release neither hands its keys over nor hears of a stop, so a change may end as
- * unknown. With any other, a graceful restart must fail no change.
+ * unknown. With any other, a graceful restart must answer every change that it applies.
  */
 const WITHOUT_HANDOVER = '515f42c3';
 
-const unlessLostBy = (release) => (error) => {
-  const isLost = error.code === 'CONNECTION_LOST' && error.outcome === 'unknown';
-  if (!isLost || release !== WITHOUT_HANDOVER) throw error;
+/** A stopping node of these releases does not wait for its clients (limitations.md, Mixed versions). */
+const WITHOUT_CLIENT_DRAIN = new Set(['4064d1e8', '055cc55b', 'd244c345', 'd36b020d', 'bc2ebc67']);
+
+/**
+ * Sends a change again if a stopping node closed the connection before reading it. Had the change
+ * been applied, the workload's check would find it twice.
+ */
+export const pastGoodbye = (change) =>
+  change().catch((error) => {
+    if (error.code !== 'CONNECTION_LOST' || !error.message.endsWith('going away')) throw error;
+    return change();
+  });
+
+/** Runs `change` while nodes of `release` restart. Resolves to undefined if its outcome is unknown. */
+const duringRestarts = (release, change) => {
+  if (WITHOUT_CLIENT_DRAIN.has(release)) return pastGoodbye(change);
+  return change().catch((error) => {
+    const isLost = error.code === 'CONNECTION_LOST' && error.outcome === 'unknown';
+    if (!isLost || release !== WITHOUT_HANDOVER) throw error;
+  });
 };
 
 /**
@@ -81,7 +98,7 @@ const rows = (db, name) => {
 const members = (db, key, release) => ({
   step: async (count) => {
     const add = () => db.setOf(key).add(padded(count));
-    if ((await add().catch(unlessLostBy(release))) === undefined) await add();
+    if ((await duringRestarts(release, add)) === undefined) await add();
   },
   check: async (reader, steps) =>
     assert.deepEqual((await reader.setOf(key).read()).toSorted(), upTo(steps)),
@@ -110,11 +127,11 @@ export const clientWorkloads = (db, name, release) => [
   rows(db, `${name}:rows`),
   members(db, `${name}:set`, release),
   lockedValue(db, `${STRONG}${name}:value`),
-  counterOf(name, () => db.increment(name, 1).catch(unlessLostBy(release))),
+  counterOf(name, () => duringRestarts(release, () => db.increment(name, 1))),
   counterOf(STRONG + name, () => unlessForgotten(db.increment(STRONG + name, 1))),
   counterOf(
     `${name}:map`,
-    () => db.mapOf(`${name}:map`).increment('field', 1).catch(unlessLostBy(release)),
+    () => duringRestarts(release, () => db.mapOf(`${name}:map`).increment('field', 1)),
     (reader) => reader.mapOf(`${name}:map`).get('field'),
   ),
 ];
