@@ -86,7 +86,12 @@ export class RedisClients {
     const port = portAt(host, this.#dependencies, config, handler, node.budget, sentinel);
     const waiting: Connection['waiting'] = [];
     let received = '';
-    const close = (): void => void this.#connections.delete(node);
+    const close = (): void => {
+      if (this.#connections.get(node) !== connection) return;
+      this.#connections.delete(node);
+      // The session holds its unread input until the stream reports the close, as a socket does.
+      host.clock.setTimeout(() => events.closed(), DELAY_MS);
+    };
     const write = (bytes: Uint8Array): void => {
       received += byteString(bytes);
       for (let reply = firstReply(received); reply !== undefined; reply = firstReply(received)) {
