@@ -5,6 +5,7 @@
 import { contentOf } from '../../core/datatypes/content.ts';
 import { stateOf } from '../../core/datatypes/record-state.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
+import { REST_FACTOR } from '../../node/repair/reap/expiry-service.ts';
 import type { Config } from '../../node/runtime/config/config.ts';
 import { isRecordKey, keyOfRecordKey } from '../../node/storage/rows/stored.ts';
 import type { Random } from '../../ports/random.ts';
@@ -128,8 +129,12 @@ export class TypedWorkload implements SideWorkload {
       isEqual() && this.#keys.every((key) => isSwept(world, key, lastExpiryMs));
     stepper.advanceUntil('owners become equal', isEqual);
     const mayWait = !hasTrueClocks(scenario) || world.hosts.some(({ node }) => node === undefined);
-    if (mayWait) stepper.advanceWhile(ttlMsMax + SWEEP_MS_MAX, () => !isDone());
-    else stepper.advanceUntil('expired typed keys are removed', isDone);
+    if (mayWait) return stepper.advanceWhile(ttlMsMax + SWEEP_MS_MAX, () => !isDone());
+    // A throttled sweep may have lasted the whole run so far, and its node then pauses in proportion.
+    const { scanIntervalMs } = scenario.config.reap;
+    const pauseMsMax = Math.min(scanIntervalMs, REST_FACTOR * world.clock.nowMs);
+    stepper.advanceWhile(pauseMsMax, () => !isDone());
+    stepper.advanceUntil('expired typed keys are removed', isDone);
   }
 
   checkFinal(stepper: Stepper): void {

@@ -21,7 +21,7 @@ type Sweep = {
 };
 
 /** A sweep rests this many times as long as it has read, within limits. */
-const REST_FACTOR = 20;
+export const REST_FACTOR: number = 20;
 /** The same while room is short, after a sweep that freed nothing. */
 const FRUITLESS_REST_FACTOR = 4;
 /** Room is short if it would not last for this many times the growth since the last sweep. */
