@@ -196,10 +196,7 @@ guide('the page says that it is offline while it gets no token, and then catches
 });
 
 guide("the page's token function outlasts an error page, and logs out on a 401", async () => {
-  const text = readFileSync(
-    new URL('../../../src/docs/guides/browser.md', import.meta.url),
-    'utf8',
-  );
+  const text = readFileSync(GUIDE, 'utf8');
   const source = `() => (${/const fetchText = (.*?\n {2}});/s.exec(text)[1]})('/token')`;
   const tab = await ada.tab.context().newPage();
   await tab.goto(`${home}/me`);
