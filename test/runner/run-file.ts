@@ -24,6 +24,9 @@ export type FileResult = {
   readonly output: string;
 };
 
+/** Kept apart, since two pipes have no common order: merged, one could split a line of the other. */
+type Streams = { stdout: string; stderr: string };
+
 const runningPids = new Set<number>();
 
 /** Signals a test process and everything that it started. */
@@ -40,13 +43,15 @@ process.on('exit', () => {
 });
 
 /** The exit code is not enough: uvu exits with 0 when a file has no test or its `before` throws. */
-const judge = (output: string, badEnd: string | undefined): FileResult => {
-  const sums = [...output.matchAll(/Total: +(\d+)\s+Passed: +(\d+)\s+Skipped: +(\d+)/g)].at(-1);
+const judge = (streams: Streams, badEnd: string | undefined): FileResult => {
+  const stdout = stripVTControlCharacters(streams.stdout);
+  const sums = [...stdout.matchAll(/Total: +(\d+)\s+Passed: +(\d+)\s+Skipped: +(\d+)/g)].at(-1);
   const [total = 0, passed = 0, skipped = 0] = sums?.slice(1).map(Number) ?? [];
   let problem = badEnd;
   if (passed < total) problem = `${total - passed} of ${total} tests failed`;
   else if (total + skipped === 0) problem ??= 'ran no test';
   const failed = problem === undefined ? 0 : Math.max(1, total - passed);
+  const output = stdout + stripVTControlCharacters(streams.stderr);
   return { passed, failed, skipped, problem, output };
 };
 
@@ -77,14 +82,15 @@ export const runFiles = async (
   runningPids.add(pid);
 
   let current = first;
-  let output = '';
+  let streams: Streams;
   let badEnd: string | undefined;
   let timer: NodeJS.Timeout | undefined;
-  const result = (): FileResult => judge(stripVTControlCharacters(output), badEnd);
+  const result = (): FileResult => judge(streams, badEnd);
   // Sending fails only if the process has died, which its exit reports.
   const send = (file?: string): void => void child.send?.({ file }, () => undefined);
   const begin = (file: TestFile): void => {
-    [current, output] = [file, ''];
+    current = file;
+    streams = { stdout: '', stderr: '' };
     clearTimeout(timer);
     timer = setTimeout(() => {
       badEnd = `did not end within ${file.secondsMax} s`;
@@ -93,17 +99,20 @@ export const runFiles = async (
     }, file.secondsMax * 1000);
     send(file.path);
   };
-  const collect = (text: string): void => {
-    output += text;
-    if (next === undefined || output.indexOf(READY) === output.lastIndexOf(READY)) return;
-    output = output.replaceAll(READY, '');
+  const collect = (name: keyof Streams, text: string): void => {
+    streams[name] += text;
+    const { stdout, stderr } = streams;
+    if (next === undefined || !stdout.includes(READY) || !stderr.includes(READY)) return;
+    streams = { stdout: stdout.replace(READY, ''), stderr: stderr.replace(READY, '') };
     const following = result().problem === undefined ? next() : undefined;
     if (following === undefined) return send();
     current.report(result());
     begin(following);
   };
   begin(first);
-  for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', collect);
+  for (const name of ['stdout', 'stderr'] as const) {
+    child[name].setEncoding('utf8').on('data', (text: string) => collect(name, text));
+  }
 
   const closed = once(child, 'close');
   const [code, signal] = await once(child, 'exit');

@@ -54,6 +54,25 @@ runner('counts skipped tests, and prints their reasons', () => {
   assert.equal(status, 0);
 });
 
+runner('counts the tests of a file whose stderr arrives in the middle of the totals', () => {
+  const body = `import { writeSync } from 'node:fs';
+    const pause = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
+    const { write } = process.stdout;
+    process.stdout.write = (text) => {
+      if (text.includes('Skipped:')) {
+        pause();
+        writeSync(2, 'a warning\\n');
+        pause();
+        process.stdout.write = write;
+      }
+      return write.call(process.stdout, text);
+    }; ${PASSES}`;
+  const { status, stdout } = run({ alone: body, 'sim/a-stories': body }, '--verbose');
+  assert.match(stdout, /Total: +4\s+Passed: +4\s+Failed: +0\s/);
+  assert.equal(stdout.match(/^a warning$/gm).length, 2);
+  assert.equal(status, 0);
+});
+
 runner('fails when nothing is selected, and names the group that has a match', () => {
   const { status, stderr } = run({ 'browser/one': PASSES }, 'test/browser/one.test.ts');
   assert.match(stderr, /no test file matches.*--group browser/);
