@@ -70,15 +70,29 @@ const aWish = fc.record({
   follows: fc.nat(30),
 });
 
+/** The record forgets put 119. Then the context of put 8 names it, just before its duplicate. */
+const LATE_DUPLICATE = [1, 1, 1, 119, 1, 1, 1, 2, 3, 1, 4, 1, 5, 1, 6, 1, 1, 7, 8, 119, 9].map(
+  (id, at) => ({
+    id,
+    writtenAt: { 2: 2, 3: 1, 4: 1, 7: 2 }[id] ?? 0,
+    bytes: 0,
+    mode: [3, 4, 7].includes(id) ? 'last-write-wins' : 'causal',
+    follows: { 11: 3, 18: 11, 20: 17 }[at] ?? 0,
+  }),
+);
+
 batches('gives each put the outcome that it would have alone, and forgets none in a batch', () => {
   const property = fc.property(fc.array(aWish, { minLength: 1, size: 'medium' }), (wishes) => {
     const [alone, batched] = [freshReplica(), freshReplica()];
     const puts: PutCommand[] = [];
     const outcomes: (Uint8Array | string)[] = [];
+    const duplicates = new Set<PutCommand>();
     for (const { id, writtenAt, bytes, mode, follows } of wishes) {
       const contexts = [outcomes[follows]].filter((it) => it instanceof Uint8Array);
-      puts.push(putOf(id, { writtenAt, mode, contexts, value: new Uint8Array(bytes) }));
-      const minted = alone.mint(puts.at(-1)!);
+      const put = putOf(id, { writtenAt, mode, contexts, value: new Uint8Array(bytes) });
+      puts.push(put);
+      if (knowsPut(alone.read(key) ?? EMPTY_RECORD, put.putId)) duplicates.add(put);
+      const minted = alone.mint(put);
       outcomes.push(minted.type === 'minted' ? minted.context : minted.error.code);
     }
     let before = EMPTY_RECORD;
@@ -86,14 +100,14 @@ batches('gives each put the outcome that it would have alone, and forgets none i
       const record = batched.read(key) ?? EMPTY_RECORD;
       assert.ok(written.length <= M);
       // A put that was known already gets no dot, and its id may be the next to go.
-      const named = [...written.filter((put) => !knowsPut(before, put.putId)), ...before.siblings];
+      const named = [...written.filter((put) => !duplicates.has(put)), ...before.siblings];
       if (written.length > 1) assert.ok(named.every((each) => knowsPut(record, each.putId)));
       before = record;
     };
     assert.deepEqual(inBatches(batched, puts, check), outcomes);
     assert.deepEqual(batched.read(key), alone.read(key));
   });
-  fc.assert(property, { numRuns: 60 });
+  fc.assert(property, { numRuns: 61, examples: [[LATE_DUPLICATE]] });
 });
 
 batches('recognises a late retry for as many overwrites as without batches', () => {
