@@ -9,8 +9,8 @@
  *     the file LOCK: pid and start time         names the holder, and serves alone where there is no
  *                                               such socket (macOS, another network namespace)
  *
- * Between two containers, or a container and its host, neither works: there lmdb-claim.ts guards
- * the data file.
+ * Between two containers, or a container and its host, neither works: there lmdb-guard.ts and
+ * lmdb-claim.ts protect the data file.
  */
 import { randomInt } from 'node:crypto';
 import {

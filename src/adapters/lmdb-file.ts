@@ -30,10 +30,11 @@ import type { Tree } from './lmdb-pages.ts';
 
 /** Throws DataDirectoryError if the file at `path` is damaged; it may be absent or empty. */
 export const refuseDamagedFile = (path: string): void => {
-  if (!existsSync(path) || statSync(path).size === 0) return;
   const found = damageOf(path);
   if (found !== undefined) throw new DataDirectoryError({ type: 'corrupt', path, found });
 };
+
+export const isDamagedFile = (path: string): boolean => damageOf(path) !== undefined;
 
 /** Turns an error from opening or reading a file into `corrupt` or `unusable`. */
 export const problemOf = (path: string, error: unknown): DataDirectoryError => {
@@ -55,6 +56,7 @@ export const fillUp = (path: string, bytes: number): void => {
 };
 
 const damageOf = (path: string): string | undefined => {
+  if (!existsSync(path) || statSync(path).size === 0) return undefined;
   const file = openSync(path, 'r');
   const read = (at: number, bytes: number): Buffer | undefined => {
     const found = Buffer.alloc(bytes);

@@ -3,19 +3,9 @@
  * `overlappingSync`, so that what is visible is durable. After the first failed or late commit all
  * others fail, and the node stops.
  */
-import {
-  accessSync,
-  constants,
-  existsSync,
-  mkdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from 'node:fs';
-import { constants as system } from 'node:os';
+import { mkdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
-import { open } from 'lmdb';
 import type { Database, RootDatabase } from 'lmdb';
 import { bytesText } from '../core/base/bytes-text.ts';
 import { kept, plainView } from '../core/base/bytes.ts';
@@ -27,24 +17,24 @@ import {
 } from '../ports/storage.ts';
 import type { Storage, StorageOp, StorageTable } from '../ports/storage.ts';
 import { CommitQueue } from './commit-queue.ts';
-import { DataDirectoryError } from './data-lock.ts';
 import { diskSpace } from './disk-space.ts';
 import { claimFile, draftOf, inUse, removeDrafts } from './lmdb-claim.ts';
+import { ensureFile, ensureLockFile, isEmpty } from './lmdb-create.ts';
 import { commitFailureOf } from './lmdb-failure.ts';
 import { fillUp, problemOf, refuseDamagedFile } from './lmdb-file.ts';
+import { takeGuard } from './lmdb-guard.ts';
 import { openMapped } from './lmdb-map.ts';
 import type { MapPurpose } from './lmdb-map.ts';
+import { openRoot } from './lmdb-open.ts';
 import { Prefetcher, majorFaults } from './lmdb-prefetch.ts';
 import type { PrefetchedTable } from './lmdb-prefetch.ts';
 import { preloadTable } from './lmdb-preload.ts';
 import { once } from './once.ts';
 import { pageCacheRoomBytes } from './process-memory.ts';
-import { keepOwner, replaceFile } from './replace-file.ts';
+import { replaceFile } from './replace-file.ts';
 import { openSyncer, syncFile, syncFolder } from './sync-to-disk.ts';
 
 const FILE = 'coterie.mdb';
-/** More than the files of an empty store need. */
-const FIRST_FILES_BYTES = 1024 ** 2;
 const TABLES = [...STORAGE_TABLES, LOG_TABLE] as const;
 /** A commit that takes longer has failed: the disk hangs. Large ones get more (commit-queue.ts). */
 const COMMIT_DEADLINE_MS = 10_000;
@@ -82,7 +72,7 @@ export const openLmdbStorage = (
 ): Storage => {
   // Whole, since the program around us may change its working directory.
   const path = resolve(dataDir, FILE);
-  const environment = openIntact(path, readAhead, purpose);
+  const { environment, releaseGuard } = openIntact(path, readAhead, purpose);
   const { root, tables, bytesMax } = environment;
   let [isOpen, isClosing] = [true, false];
   const prefetched = new Map(
@@ -198,7 +188,7 @@ export const openLmdbStorage = (
         const deadline = setTimeout(end, CLOSE_TIMEOUT_MS);
         isOpen = false;
         syncer?.close();
-        root.close().then(end, end);
+        root.close().finally(releaseGuard).then(end, end);
       });
     },
   };
@@ -303,60 +293,28 @@ type Environment = {
   readonly bytesMax: number;
 };
 
-const openIntact = (path: string, readAhead: boolean, purpose: MapPurpose): Environment => {
-  const lock = `${path}-lock`;
+type Guarded = { readonly environment: Environment; readonly releaseGuard: () => void };
+
+const openIntact = (path: string, readAhead: boolean, purpose: MapPurpose): Guarded => {
+  let releaseGuard: (() => void) | undefined;
   try {
     refuseDamagedFile(path);
     // A start replays the whole log.
     if (!readAhead) preloadTable(path, LOG_TABLE);
-    const hadLock = existsSync(lock);
-    // LMDB kills the process if it may not write to its lock file.
-    if (hadLock) accessSync(lock, constants.R_OK | constants.W_OK);
-    if (!hadLock || isEmpty(path)) refuseFullDisk(path);
-    if (isEmpty(path)) createFile(path, purpose);
+    // With no write under way, LMDB closes within the call.
+    ensureFile(path, isEmpty, (draft) => void openEnvironment(draft, true, purpose).root.close());
+    ensureLockFile(path);
+    releaseGuard = takeGuard(path);
     const environment = openEnvironment(path, readAhead, purpose);
-    // Root may inspect the files of a node that runs as another user.
-    if (!hadLock && process.getuid?.() === 0) keepOwner(lock, statSync(path));
     // A process killed between write and sync of a commit leaves it readable in the page cache.
     // Without this sync we could show it to others before a power cut loses it.
     syncFile(path);
     syncFolder(dirname(path));
-    return environment;
+    return { environment, releaseGuard };
   } catch (error) {
+    releaseGuard?.();
     throw problemOf(path, error);
   }
-};
-
-const isEmpty = (path: string): boolean => !existsSync(path) || statSync(path).size === 0;
-
-/** The file gets its name once it is whole: half of one would look damaged after a power cut. */
-const createFile = (path: string, purpose: MapPurpose): void => {
-  const draft = draftOf(path);
-  try {
-    // With no write under way, LMDB closes within the call.
-    void openEnvironment(draft, true, purpose).root.close();
-    // The lock of the directory does not reach a node in another container, which may have been first.
-    if (isEmpty(path)) replaceFile(draft, path);
-  } catch (error) {
-    // Such a node also deletes our draft.
-    if (isEmpty(path) || !isMissingFile(error)) throw error;
-  } finally {
-    for (const file of [draft, `${draft}-lock`]) rmSync(file, { force: true });
-  }
-};
-
-/** LMDB gives the number of a system error, and Node.js its name. */
-const isMissingFile = (error: unknown): boolean => {
-  const { code } = error as { readonly code?: unknown };
-  return code === 'ENOENT' || code === system.errno.ENOENT;
-};
-
-/** LMDB maps the files it creates: if there is no room for them, the system kills the process. */
-const refuseFullDisk = (path: string): void => {
-  const { freeBytes } = diskSpace(dirname(path));
-  if (freeBytes >= FIRST_FILES_BYTES) return;
-  const reason = `only ${freeBytes} bytes are free on its disk`;
-  throw new DataDirectoryError({ type: 'unusable', path, reason });
 };
 
 /** LMDB would abort the process in a commit that outgrows the map. */
@@ -401,8 +359,9 @@ const openEnvironment = (path: string, readAhead: boolean, purpose: MapPurpose):
   for (let reopens = 0; reopens <= REOPENS_MAX; reopens++) {
     const inode = inodeOf(path);
     const { opened: root, bytesMax } = openMapped(path, purpose, (map) =>
-      open({ ...options, ...map }),
+      openRoot({ ...options, ...map }),
     );
+    if (root === undefined) throw inUse(path);
     let tables: Environment['tables'] | undefined;
     try {
       tables = claimFile(root, path, () => {

@@ -8,6 +8,7 @@ import { open } from 'lmdb';
 import { claimFile, draftOf } from '../../src/adapters/lmdb-claim.ts';
 import { compactLmdbFile, openLmdbStorage } from '../../src/adapters/lmdb-storage.ts';
 import type { Storage } from '../../src/ports/storage.ts';
+import { STORE_FILES } from '../store-files.ts';
 import { suite } from '../suite.ts';
 
 const claim = suite<{ dir: string; path: string }>('the owner of an LMDB file');
@@ -94,7 +95,7 @@ claim('deletes the drafts that a crash left, and no other file', async ({ dir, p
   for (const file of [draft, `${draft}-lock`, `${path}.newest`]) fs.writeFileSync(file, 'left');
   await close(openLmdbStorage(dir));
   const names = fs.readdirSync(dir).toSorted();
-  assert.deepEqual(names, ['coterie.mdb', 'coterie.mdb-lock', 'coterie.mdb.newest']);
+  assert.deepEqual(names, [...STORE_FILES, 'coterie.mdb.newest']);
 });
 
 claim.run();

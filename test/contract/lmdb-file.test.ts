@@ -21,6 +21,7 @@ import { DataDirectoryError } from '../../src/adapters/data-lock.ts';
 import { openLmdbStorage } from '../../src/adapters/lmdb-storage.ts';
 import type { Storage, StorageOp } from '../../src/ports/storage.ts';
 import { NO_ULIMIT, commandFor } from '../program.ts';
+import { STORE_FILES } from '../store-files.ts';
 import { suite } from '../suite.ts';
 import { pageBytesOf } from './lmdb-page-size.ts';
 
@@ -234,11 +235,12 @@ inFolder('a lock file that is not ours to write is unusable', async (dir, path) 
 
 inFolder('a lock file that root makes belongs to whom the data belongs', async (dir, path) => {
   await make(dir, [[put(1, 1)]]);
-  rmSync(`${path}-lock`);
+  const locks = STORE_FILES.slice(1).map((name) => join(dir, name));
+  for (const lock of locks) rmSync(lock);
   if (ROOT) chownSync(path, NODE.uid, NODE.gid);
   await closed(openLmdbStorage(dir));
-  const [data, lock] = [statSync(path), statSync(`${path}-lock`)];
-  assert.deepEqual([lock.uid, lock.gid], [data.uid, data.gid]);
+  const [data, ...others] = [path, ...locks].map((file) => statSync(file));
+  for (const lock of others) assert.deepEqual([lock.uid, lock.gid], [data.uid, data.gid]);
 });
 
 withUlimit('a commit that fails says so to who asked, and to nobody else', (dir) => {

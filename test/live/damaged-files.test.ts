@@ -11,6 +11,7 @@ import { eventually } from '../eventually.ts';
 import { MAIN } from '../launch.ts';
 import { nodesIn } from '../nodes.ts';
 import { ROOT, buildAt } from '../release/build.ts';
+import { STORE_FILES } from '../store-files.ts';
 import { suite } from '../suite.ts';
 import { editFile, editRows, flipIn, flipped, rowsOf } from './data-file.ts';
 
@@ -171,7 +172,7 @@ files('half a file of the first start is no damage, and verify leaves an empty o
   assert.equal(statSync(join(dataDir, 'coterie.mdb')).size, 0);
   writeFileSync(join(dataDir, 'coterie.mdb.new'), Buffer.alloc(4096));
   await (await start(dataDir)).stop();
-  assert.deepEqual(readdirSync(dataDir).toSorted(), ['coterie.mdb', 'coterie.mdb-lock']);
+  assert.deepEqual(readdirSync(dataDir).toSorted(), STORE_FILES);
 });
 
 /** Runs a command, and returns its syncs and renames. */

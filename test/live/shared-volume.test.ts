@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { STORE_FILES } from '../store-files.ts';
 import { suite } from '../suite.ts';
 
 const volume = suite('containers that share a volume');
@@ -76,7 +77,7 @@ for (const pid of [1, 2]) {
         const winner = both[results.indexOf('runs')];
         assert.equal(await winner.ask('count'), starts);
         assert.equal(await winner.ask('stop'), 'done');
-        assert.deepEqual(readdirSync(dataDir).toSorted(), ['coterie.mdb', 'coterie.mdb-lock']);
+        assert.deepEqual(readdirSync(dataDir).toSorted(), STORE_FILES);
       }
     }
   });
