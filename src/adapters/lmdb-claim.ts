@@ -24,6 +24,9 @@ export const claimFile = <T>(root: RootDatabase, path: string, prepare: () => T)
   const entry = takeFirstEntry(root);
   if (entry === undefined) throw inUse(path);
   try {
+    // Linux frees the write lock if a waiter dies whose pid, in its own container, equals the
+    // holder's. Two processes can then both take an entry, and at least the later one sees that.
+    if (countEntries(root) !== 1) throw inUse(path);
     const prepared = prepare();
     // This read takes the entry that all later reads reuse.
     root.getStats();
@@ -33,12 +36,15 @@ export const claimFile = <T>(root: RootDatabase, path: string, prepare: () => T)
   }
 };
 
+const countEntries = (root: RootDatabase): number =>
+  root.readerList().match(/^ *\d+ /gm)?.length ?? 0;
+
 const takeFirstEntry = (root: RootDatabase): Transaction | undefined => {
   try {
     // The write lock makes the check and the entry one step, so exactly one process wins. An entry
     // with our own pid counts too, since each container has a process 1.
     return root.transactionSync(() =>
-      /^ *\d+ /m.test(root.readerList()) ? undefined : root.useReadTransaction(),
+      countEntries(root) > 0 ? undefined : root.useReadTransaction(),
     );
   } catch (error) {
     // The lmdb package fails this way, after ten seconds, if a process with our pid has read the

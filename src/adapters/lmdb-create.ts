@@ -1,5 +1,13 @@
 /** Creates LMDB's files so that a power loss, a full disk or a concurrent start does no harm. */
-import { accessSync, constants, existsSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  accessSync,
+  chmodSync,
+  constants,
+  existsSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { constants as system } from 'node:os';
 import { dirname } from 'node:path';
 import { DataDirectoryError } from './data-lock.ts';
@@ -41,13 +49,18 @@ export const ensureLockFile = (path: string): void => {
   const lock = `${path}-lock`;
   if (!isEmpty(lock)) return accessSync(lock, constants.R_OK | constants.W_OK);
   refuseFullDisk(path);
-  writeFileSync(lock, '', { flag: 'a', mode: 0o664 });
-  matchOwner(lock, path);
+  writeFileSync(lock, '', { flag: 'a' });
+  matchAccess(lock, path);
 };
 
-/** Root may inspect the files of a node that runs as another user, who must own any new file. */
-export const matchOwner = (created: string, existing: string): void => {
-  if (process.getuid?.() === 0) keepOwner(created, statSync(existing));
+/** An operator may inspect the files of a node that runs as another user, who needs any new file. */
+export const matchAccess = (created: string, existing: string): void => {
+  const [actual, wanted] = [statSync(created), statSync(existing)];
+  const user = process.getuid?.();
+  // A data file that is read-only for now must not leave a read-only lock file behind.
+  const mode = (wanted.mode & 0o777) | 0o600;
+  if (actual.uid === user && actual.mode !== wanted.mode) chmodSync(created, mode);
+  if (user === 0) keepOwner(created, wanted);
 };
 
 /** LMDB gives the number of a system error, and Node.js its name. */

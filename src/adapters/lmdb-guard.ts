@@ -8,7 +8,7 @@
  */
 import type { RootDatabase } from 'lmdb';
 import { claimFile, inUse, removeDrafts } from './lmdb-claim.ts';
-import { ensureFile, ensureLockFile, isEmpty, matchOwner } from './lmdb-create.ts';
+import { ensureFile, ensureLockFile, isEmpty, matchAccess } from './lmdb-create.ts';
 import { isDamagedFile } from './lmdb-file.ts';
 import { openRoot } from './lmdb-open.ts';
 
@@ -28,7 +28,7 @@ export const takeGuard = (path: string): (() => void) => {
   // Replacing a guard is safe even while it has an owner, since the claim is in its lock file.
   ensureFile(guard, isUnusable, (draft) => {
     void open(draft)?.close();
-    matchOwner(draft, path);
+    matchAccess(draft, path);
   });
   ensureLockFile(guard);
   const root = open(guard);

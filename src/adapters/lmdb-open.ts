@@ -1,7 +1,6 @@
 /**
- * Opens an LMDB file that another process may be closing. The last process to close a file destroys
- * the mutexes in its lock file, even if a second one is already opening it. LMDB creates them again
- * only when no process has the file open, so each one that finds them destroyed closes and retries.
+ * Opens an LMDB file whose lock file another process may have just left unusable. LMDB resets the
+ * lock file only when no other process has it open, so each one that finds it so closes and retries.
  */
 import { randomInt } from 'node:crypto';
 import { openAsClass } from 'lmdb';
@@ -9,6 +8,11 @@ import type { RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
 
 /** The longest pause before each retry. The pauses are random, so that two processes drift apart. */
 const BACKOFFS_MS = [4, 8, 16, 32, 64, 128, 256] as const;
+
+/** The last process to close a file destroys its mutexes, even if another is already opening it. */
+const DESTROYED_MUTEX = 'No transaction to renew';
+/** The process that was initializing the lock file has died, or the file system cannot map it. */
+const FAILED_SETUP = 'Attempting to setup locks';
 
 /** What `openAsClass` returns. Its declared type has no constructor. */
 type RootClass = {
@@ -18,23 +22,29 @@ type RootClass = {
 
 /** Returns undefined if another process keeps the file open with destroyed mutexes. */
 export const openRoot = (options: RootDatabaseOptionsWithPath): RootDatabase | undefined => {
-  for (const backoffMs of BACKOFFS_MS) {
-    const root = tryOpen(options);
-    if (root !== undefined) return root;
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, randomInt(1, backoffMs));
+  for (let retries = 0; ; retries++) {
+    try {
+      return openOrClose(options);
+    } catch (error) {
+      const isDestroyed = String(error).includes(DESTROYED_MUTEX);
+      const mayPass = isDestroyed || String(error).includes(FAILED_SETUP);
+      const backoffMs = mayPass ? BACKOFFS_MS[retries] : undefined;
+      if (backoffMs === undefined) {
+        if (isDestroyed) return undefined;
+        throw error;
+      }
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, randomInt(1, backoffMs));
+    }
   }
-  return tryOpen(options);
 };
 
-const tryOpen = (options: RootDatabaseOptionsWithPath): RootDatabase | undefined => {
+const openOrClose = (options: RootDatabaseOptionsWithPath): RootDatabase => {
   // If its first transaction fails, `open` leaves the file open and returns nothing to close it with.
   const Root = openAsClass({ ...options }) as unknown as RootClass;
   try {
     return new Root(null, { ...options, isRoot: true });
   } catch (error) {
     void Root.prototype.close.call({ isRoot: true });
-    // The lmdb package reports a write mutex that cannot be locked this way.
-    if (String(error).includes('No transaction to renew')) return undefined;
     throw error;
   }
 };

@@ -64,6 +64,20 @@ claim('is seen while it opens its tables', async ({ dir, path }) => {
   }
 });
 
+claim('yields to a rival that got past the write lock', async ({ path }) => {
+  const [root, rival] = [1, 2].map(() => open({ path, noSubdir: true, overlappingSync: false }));
+  const takeEntry = root.useReadTransaction.bind(root);
+  root.useReadTransaction = () => {
+    rival.getStats();
+    return takeEntry();
+  };
+  try {
+    assert.throws(() => claimFile(root, path, () => 'claimed'), IN_USE);
+  } finally {
+    await Promise.all([root.close(), rival.close()]);
+  }
+});
+
 claim('keeps its file when a slower first start has made another', async ({ dir, path }) => {
   let rival;
   before('renameSync', path, () => (rival = openLmdbStorage(dir)));

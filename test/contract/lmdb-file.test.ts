@@ -237,10 +237,12 @@ inFolder('a lock file that root makes belongs to whom the data belongs', async (
   await make(dir, [[put(1, 1)]]);
   const locks = STORE_FILES.slice(1).map((name) => join(dir, name));
   for (const lock of locks) rmSync(lock);
+  chmodSync(path, 0o660);
   if (ROOT) chownSync(path, NODE.uid, NODE.gid);
   await closed(openLmdbStorage(dir));
   const [data, ...others] = [path, ...locks].map((file) => statSync(file));
-  for (const lock of others) assert.deepEqual([lock.uid, lock.gid], [data.uid, data.gid]);
+  for (const lock of others)
+    assert.deepEqual([lock.uid, lock.gid, lock.mode], [data.uid, data.gid, data.mode]);
 });
 
 withUlimit('a commit that fails says so to who asked, and to nobody else', (dir) => {

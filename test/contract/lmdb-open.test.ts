@@ -64,6 +64,20 @@ const startWithDestroyedMutexes = async (path: string) => {
   return rival;
 };
 
+/** The rival ends during the first backoff. Longer pauses give a busy host time for that. */
+const incrementAsRivalEnds = async (dir: string, rival): Promise<number> => {
+  const { wait } = Atomics;
+  Atomics.wait = (cell, index, value) => {
+    rival.kill();
+    return wait(cell, index, value, 1000);
+  };
+  try {
+    return await increment(dir);
+  } finally {
+    Atomics.wait = wait;
+  }
+};
+
 const withGlibc = opening.skipIf(
   process.report.getReport().header.glibcVersionRuntime === undefined,
   'only glibc rejects a destroyed mutex',
@@ -82,17 +96,7 @@ for (const name of ['coterie.mdb', 'coterie.mdb-guard']) {
   withGlibc(`destroyed mutexes of ${name} only delay a start`, async ({ dir }) => {
     await increment(dir);
     await using rival = await startWithDestroyedMutexes(join(dir, name));
-    const { wait } = Atomics;
-    // The rival ends during the first backoff. Longer pauses give a busy host time for that.
-    Atomics.wait = (cell, index, value) => {
-      rival.kill();
-      return wait(cell, index, value, 1000);
-    };
-    try {
-      assert.equal(await increment(dir), 2);
-    } finally {
-      Atomics.wait = wait;
-    }
+    assert.equal(await incrementAsRivalEnds(dir, rival), 2);
   });
 }
 
@@ -114,6 +118,13 @@ guarded('the guard of a killed owner is free, and its drafts go', async ({ dir, 
   fs.writeFileSync(draftOf(`${path}-guard`), 'left');
   assert.equal(await increment(dir), 1);
   assert.deepEqual(fs.readdirSync(dir).toSorted(), STORE_FILES);
+});
+
+guarded('a rival that dies before it fills the lock file delays a start', async ({ dir, path }) => {
+  await increment(dir);
+  await using rival = await startWithDestroyedMutexes(`${path}-guard`);
+  fs.writeFileSync(`${path}-guard-lock`, Buffer.alloc(64), { flag: 'r+' });
+  assert.equal(await incrementAsRivalEnds(dir, rival), 2);
 });
 
 guarded('a damaged guard is replaced', async ({ dir, path }) => {
