@@ -41,8 +41,8 @@ const countEntries = (root: RootDatabase): number =>
 
 const takeFirstEntry = (root: RootDatabase): Transaction | undefined => {
   try {
-    // The write lock makes the check and the entry one step, so exactly one process wins. An entry
-    // with our own pid counts too, since each container has a process 1.
+    // The write lock makes the check and the entry one step. An entry with our own pid counts
+    // too, since each container has a process 1.
     return root.transactionSync(() =>
       countEntries(root) > 0 ? undefined : root.useReadTransaction(),
     );

@@ -1,36 +1,30 @@
 /** Creates LMDB's files so that a power loss, a full disk or a concurrent start does no harm. */
-import {
-  accessSync,
-  chmodSync,
-  constants,
-  existsSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { accessSync, chmodSync, constants, rmSync, statSync, writeFileSync } from 'node:fs';
 import { constants as system } from 'node:os';
 import { dirname } from 'node:path';
 import { DataDirectoryError } from './data-lock.ts';
 import { diskSpace } from './disk-space.ts';
 import { draftOf } from './lmdb-claim.ts';
+import { isEmpty } from './lmdb-file.ts';
 import { keepOwner, replaceFile } from './replace-file.ts';
 
-/** More than the files of an empty store need. */
-const FIRST_FILES_BYTES = 1024 ** 2;
+/** An upper bound for the size of a lock file. */
+const LOCK_FILE_BYTES = 16 * 1024;
 
-export const isEmpty = (path: string): boolean => !existsSync(path) || statSync(path).size === 0;
+type NewFile = {
+  readonly isNeeded: (path: string) => boolean;
+  /** The free disk space that the file and its lock file need. */
+  readonly bytes: number;
+  readonly write: (draft: string) => void;
+};
 
 /**
  * Creates the file at `path` with `write`, if it `isNeeded`. The file gets its name once it is
  * whole: half of one would look damaged after a power loss.
  */
-export const ensureFile = (
-  path: string,
-  isNeeded: (path: string) => boolean,
-  write: (draft: string) => void,
-): void => {
+export const ensureFile = (path: string, { isNeeded, bytes, write }: NewFile): void => {
   if (!isNeeded(path)) return;
-  refuseFullDisk(path);
+  refuseFullDisk(path, bytes);
   const draft = draftOf(path);
   try {
     write(draft);
@@ -48,12 +42,15 @@ export const ensureFile = (
 export const ensureLockFile = (path: string): void => {
   const lock = `${path}-lock`;
   if (!isEmpty(lock)) return accessSync(lock, constants.R_OK | constants.W_OK);
-  refuseFullDisk(path);
+  refuseFullDisk(path, LOCK_FILE_BYTES);
   writeFileSync(lock, '', { flag: 'a' });
   matchAccess(lock, path);
 };
 
-/** An operator may inspect the files of a node that runs as another user, who needs any new file. */
+/**
+ * Copies the mode and owner of `existing` to `created`, so that a node can still open its files
+ * after another user, such as root, has run an offline command on them.
+ */
 export const matchAccess = (created: string, existing: string): void => {
   const [actual, wanted] = [statSync(created), statSync(existing)];
   const user = process.getuid?.();
@@ -69,10 +66,10 @@ const isMissingFile = (error: unknown): boolean => {
   return code === 'ENOENT' || code === system.errno.ENOENT;
 };
 
-/** LMDB maps the files it creates: if there is no room for them, the system kills the process. */
-const refuseFullDisk = (path: string): void => {
+/** LMDB maps the files it creates: if the disk has no space for them, the system kills the process. */
+const refuseFullDisk = (path: string, neededBytes: number): void => {
   const { freeBytes } = diskSpace(dirname(path));
-  if (freeBytes >= FIRST_FILES_BYTES) return;
-  const reason = `only ${freeBytes} bytes are free on its disk`;
+  if (freeBytes >= neededBytes) return;
+  const reason = `only ${freeBytes} bytes are free on its disk, and it needs ${neededBytes}`;
   throw new DataDirectoryError({ type: 'unusable', path, reason });
 };

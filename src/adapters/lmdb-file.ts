@@ -34,6 +34,8 @@ export const refuseDamagedFile = (path: string): void => {
   if (found !== undefined) throw new DataDirectoryError({ type: 'corrupt', path, found });
 };
 
+export const isEmpty = (path: string): boolean => !existsSync(path) || statSync(path).size === 0;
+
 export const isDamagedFile = (path: string): boolean => damageOf(path) !== undefined;
 
 /** Turns an error from opening or reading a file into `corrupt` or `unusable`. */
@@ -56,7 +58,7 @@ export const fillUp = (path: string, bytes: number): void => {
 };
 
 const damageOf = (path: string): string | undefined => {
-  if (!existsSync(path) || statSync(path).size === 0) return undefined;
+  if (isEmpty(path)) return undefined;
   const file = openSync(path, 'r');
   const read = (at: number, bytes: number): Buffer | undefined => {
     const found = Buffer.alloc(bytes);

@@ -8,9 +8,12 @@
  */
 import type { RootDatabase } from 'lmdb';
 import { claimFile, inUse, removeDrafts } from './lmdb-claim.ts';
-import { ensureFile, ensureLockFile, isEmpty, matchAccess } from './lmdb-create.ts';
-import { isDamagedFile } from './lmdb-file.ts';
+import { ensureFile, ensureLockFile, matchAccess } from './lmdb-create.ts';
+import { isDamagedFile, isEmpty } from './lmdb-file.ts';
 import { openRoot } from './lmdb-open.ts';
+
+/** Kept tight, because a directory of an older release gets its guard even on a nearly full disk. */
+const GUARD_BYTES = 32 * 1024;
 
 const open = (guard: string): RootDatabase | undefined =>
   openRoot({ path: guard, noSubdir: true, overlappingSync: false });
@@ -26,9 +29,13 @@ export const takeGuard = (path: string): (() => void) => {
   if (process.platform !== 'linux') return () => undefined;
   const guard = `${path}-guard`;
   // Replacing a guard is safe even while it has an owner, since the claim is in its lock file.
-  ensureFile(guard, isUnusable, (draft) => {
-    void open(draft)?.close();
-    matchAccess(draft, path);
+  ensureFile(guard, {
+    isNeeded: isUnusable,
+    bytes: GUARD_BYTES,
+    write: (draft) => {
+      void open(draft)?.close();
+      matchAccess(draft, path);
+    },
   });
   ensureLockFile(guard);
   const root = open(guard);

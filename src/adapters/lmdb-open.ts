@@ -1,6 +1,6 @@
 /**
- * Opens an LMDB file whose lock file another process may have just left unusable. LMDB resets the
- * lock file only when no other process has it open, so each one that finds it so closes and retries.
+ * Opens an LMDB file, and retries if a race with another process has broken its lock file. LMDB
+ * resets a lock file only when no other process has it open, so each failed attempt closes it.
  */
 import { randomInt } from 'node:crypto';
 import { openAsClass } from 'lmdb';
@@ -27,8 +27,8 @@ export const openRoot = (options: RootDatabaseOptionsWithPath): RootDatabase | u
       return openOrClose(options);
     } catch (error) {
       const isDestroyed = String(error).includes(DESTROYED_MUTEX);
-      const mayPass = isDestroyed || String(error).includes(FAILED_SETUP);
-      const backoffMs = mayPass ? BACKOFFS_MS[retries] : undefined;
+      const isTransient = isDestroyed || String(error).includes(FAILED_SETUP);
+      const backoffMs = isTransient ? BACKOFFS_MS[retries] : undefined;
       if (backoffMs === undefined) {
         if (isDestroyed) return undefined;
         throw error;

@@ -19,9 +19,9 @@ import type { Storage, StorageOp, StorageTable } from '../ports/storage.ts';
 import { CommitQueue } from './commit-queue.ts';
 import { diskSpace } from './disk-space.ts';
 import { claimFile, draftOf, inUse, removeDrafts } from './lmdb-claim.ts';
-import { ensureFile, ensureLockFile, isEmpty } from './lmdb-create.ts';
+import { ensureFile, ensureLockFile } from './lmdb-create.ts';
 import { commitFailureOf } from './lmdb-failure.ts';
-import { fillUp, problemOf, refuseDamagedFile } from './lmdb-file.ts';
+import { fillUp, isEmpty, problemOf, refuseDamagedFile } from './lmdb-file.ts';
 import { takeGuard } from './lmdb-guard.ts';
 import { openMapped } from './lmdb-map.ts';
 import type { MapPurpose } from './lmdb-map.ts';
@@ -293,18 +293,25 @@ type Environment = {
   readonly bytesMax: number;
 };
 
+/** More than the files of an empty store need. */
+const FIRST_FILES_BYTES = 1024 ** 2;
+
 type Guarded = { readonly environment: Environment; readonly releaseGuard: () => void };
 
 const openIntact = (path: string, readAhead: boolean, purpose: MapPurpose): Guarded => {
   let releaseGuard: (() => void) | undefined;
   try {
     refuseDamagedFile(path);
-    // A start replays the whole log.
-    if (!readAhead) preloadTable(path, LOG_TABLE);
-    // With no write under way, LMDB closes within the call.
-    ensureFile(path, isEmpty, (draft) => void openEnvironment(draft, true, purpose).root.close());
+    ensureFile(path, {
+      isNeeded: isEmpty,
+      bytes: FIRST_FILES_BYTES,
+      // With no write under way, LMDB closes within the call.
+      write: (draft) => void openEnvironment(draft, true, purpose).root.close(),
+    });
     ensureLockFile(path);
     releaseGuard = takeGuard(path);
+    // A start replays the whole log.
+    if (!readAhead) preloadTable(path, LOG_TABLE);
     const environment = openEnvironment(path, readAhead, purpose);
     // A process killed between write and sync of a commit leaves it readable in the page cache.
     // Without this sync we could show it to others before a power cut loses it.

@@ -3,6 +3,7 @@ import * as assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { draftOf } from '../../src/adapters/lmdb-claim.ts';
@@ -133,6 +134,26 @@ guarded('a damaged guard is replaced', async ({ dir, path }) => {
   for (const damaged of ['', 'text', half, Buffer.alloc(8192)]) {
     fs.writeFileSync(`${path}-guard`, damaged);
     assert.equal(await increment(dir), ++count);
+  }
+});
+
+guarded('a store of an older release needs 32 KiB for its guard', async ({ dir, path }) => {
+  await increment(dir);
+  for (const suffix of ['-guard', '-guard-lock']) fs.rmSync(path + suffix);
+  const { statfsSync } = fs;
+  let freeKiB = 28;
+  fs.statfsSync = () => {
+    const usedKiB = fs.existsSync(`${path}-guard`) ? 8 : 0;
+    return { bavail: freeKiB - usedKiB, bsize: 1024 };
+  };
+  syncBuiltinESMExports();
+  try {
+    await assert.rejects(increment(dir), /only 28672 bytes are free .* needs 32768/);
+    freeKiB = 32;
+    assert.equal(await increment(dir), 2);
+  } finally {
+    fs.statfsSync = statfsSync;
+    syncBuiltinESMExports();
   }
 });
 
