@@ -79,28 +79,29 @@ export class HandoffService implements HandoffPorts {
     return ring.holdersOf(ring.placeOf(key).partition).includes(target);
   }
 
-  /** Turns hints for a node that is gone into hints for the owners (C6). */
+  /** Turns hints for a node that is gone into hints for the owners (C8). */
   #retarget(former: NodeId): void {
     const { store, config } = this.#dependencies;
     for (const hint of store.hints.next(former, config.hintBatchMax)) this.#retargetOne(hint);
   }
 
   /**
-   * If the hint store is full, an owner leaves the other owners to anti-entropy; any other node
-   * keeps the old hint until it has given the record away (C6).
+   * Replaces a hint with one for each current owner, as far as the hint store has space (C8). The
+   * old hint always goes, since the transfer waits for hints and this one cannot be delivered.
    */
   #retargetOne(hint: Hint): void {
     const { self, behind, store, ring, replica } = this.#dependencies;
-    if (replica.read(hint.key) === undefined) return this.#forget(hint);
-    const all = ring.ownersOf(hint.key);
-    const others = all.filter((owner) => owner !== self);
-    const hasRoom = store.hints.hasRoomFor(others, hint.key);
-    if (!hasRoom && !all.includes(self)) return;
-    if (!hasRoom) for (const owner of others) behind.hintRefused(owner);
-    const owners = hasRoom ? others : [];
+    const { key, sinceMs } = hint;
+    if (replica.read(key) === undefined) return this.#forget(hint);
+    const isDown = (owner: NodeId): boolean => ring.healthOf(owner) === 'down';
+    const others = ring.ownersOf(key).filter((owner) => owner !== self);
+    const reachableFirst = [...others.filter((owner) => !isDown(owner)), ...others.filter(isDown)];
     store.change(() => {
-      for (const owner of owners) store.hints.keep(owner, hint.key, hint.sinceMs);
       store.hints.forget(hint);
+      for (const owner of reachableFirst) {
+        if (store.hints.hasRoomFor([owner], key)) store.hints.keep(owner, key, sinceMs);
+        else behind.hintRefused(owner);
+      }
     });
   }
 
