@@ -71,7 +71,7 @@ export class Tries {
   #send(request: Request, attempt: number, ended: Request['done']): void {
     const { plan, from, build, answered } = request;
     const { world, timeoutMs = TRY_TIMEOUT_MS } = this.#parts;
-    const hosts = world.hosts.filter((host) => !isPermanentlyDown(world, host));
+    const hosts = world.clientTargets;
     const nth = (attempt - 1) % TRIES_MAX;
     const first = Math.floor(plan.via[from + nth]! * hosts.length);
     const targets = [hosts[first]!];
@@ -110,10 +110,6 @@ export class Tries {
     });
   }
 }
-
-/** A node that was declared gone may be restarted, but it then stops itself and stays down. */
-const isPermanentlyDown = (world: World, { id, gone, node }: Host): boolean =>
-  gone || (node === undefined && world.givenUpForGood.has(id));
 
 const errorOf = ({ code, message, details }: Extract<HandledReply, { type: 'failed' }>) =>
   new CoterieError(code, message, details);

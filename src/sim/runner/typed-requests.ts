@@ -79,7 +79,7 @@ export class TypedRequests {
 
   /** Clients mostly know which nodes serve, and so do not spend the run waiting for dead ones. */
   anyHost(): Host {
-    const hosts = this.#dependencies.world.hosts.filter(({ gone }) => !gone);
+    const hosts = this.#dependencies.world.clientTargets;
     const serving = hosts.filter(({ node }) => node?.state === 'serving');
     const knows = serving.length > 0 && this.#random.fraction() < 0.95;
     return pick(this.#random, knows ? serving : hosts);

@@ -179,7 +179,7 @@ class Watcher {
   open(): void {
     const { world, random } = this.#surroundings;
     if (this.#isStopped) return;
-    const hosts = world.hosts.filter(({ gone }) => !gone);
+    const hosts = world.clientTargets;
     const now = { host: hosts[random.integer(hosts.length)]! };
     this.#try = now;
     world.ask(now.host, this.#target.request, (reply) => {

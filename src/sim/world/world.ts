@@ -211,6 +211,13 @@ export class World {
     return this.#options.founders ?? this.hosts.length;
   }
 
+  /** The hosts that clients try: all but those that are down and will never serve again. */
+  get clientTargets(): readonly Host[] {
+    return this.hosts.filter(
+      ({ id, gone, node }) => !gone && (node !== undefined || !this.givenUpForGood.has(id)),
+    );
+  }
+
   get hasStrongRows(): boolean {
     return this.hosts.some(({ disk }) => disk.platter.range('strong', { limit: 1 }).length > 0);
   }
