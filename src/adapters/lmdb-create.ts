@@ -14,7 +14,7 @@ const LOCK_FILE_BYTES = 16 * 1024;
 type NewFile = {
   readonly isNeeded: (path: string) => boolean;
   /** The free disk space that the file and its lock file need. */
-  readonly bytes: number;
+  readonly neededBytes: number;
   readonly write: (draft: string) => void;
 };
 
@@ -22,9 +22,9 @@ type NewFile = {
  * Creates the file at `path` with `write`, if it `isNeeded`. The file gets its name once it is
  * whole: half of one would look damaged after a power loss.
  */
-export const ensureFile = (path: string, { isNeeded, bytes, write }: NewFile): void => {
+export const ensureFile = (path: string, { isNeeded, neededBytes, write }: NewFile): void => {
   if (!isNeeded(path)) return;
-  refuseFullDisk(path, bytes);
+  refuseFullDisk(path, neededBytes);
   const draft = draftOf(path);
   try {
     write(draft);

@@ -12,7 +12,10 @@ import { ensureFile, ensureLockFile, matchAccess } from './lmdb-create.ts';
 import { isDamagedFile, isEmpty } from './lmdb-file.ts';
 import { openRoot } from './lmdb-open.ts';
 
-/** Kept tight, because a directory of an older release gets its guard even on a nearly full disk. */
+/**
+ * The free disk space needed to create the guard and its lock file. It has little margin, so that
+ * a directory of an older release opens on a nearly full disk.
+ */
 const GUARD_BYTES = 32 * 1024;
 
 const open = (guard: string): RootDatabase | undefined =>
@@ -31,7 +34,7 @@ export const takeGuard = (path: string): (() => void) => {
   // Replacing a guard is safe even while it has an owner, since the claim is in its lock file.
   ensureFile(guard, {
     isNeeded: isUnusable,
-    bytes: GUARD_BYTES,
+    neededBytes: GUARD_BYTES,
     write: (draft) => {
       void open(draft)?.close();
       matchAccess(draft, path);

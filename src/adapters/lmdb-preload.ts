@@ -22,7 +22,7 @@ export const preloadTable = (path: string, name: string): void => {
     file = openSync(path, 'r');
     readTable(file, name);
   } catch {
-    // The file may be new. If it is damaged, LMDB reports that when it reads the table.
+    // If the file is damaged, LMDB reports that when it reads the table.
   } finally {
     if (file !== undefined) closeSync(file);
   }

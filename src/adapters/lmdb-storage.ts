@@ -304,7 +304,7 @@ const openIntact = (path: string, readAhead: boolean, purpose: MapPurpose): Guar
     refuseDamagedFile(path);
     ensureFile(path, {
       isNeeded: isEmpty,
-      bytes: FIRST_FILES_BYTES,
+      neededBytes: FIRST_FILES_BYTES,
       // With no write under way, LMDB closes within the call.
       write: (draft) => void openEnvironment(draft, true, purpose).root.close(),
     });
