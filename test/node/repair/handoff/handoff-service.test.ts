@@ -22,6 +22,7 @@ const fallback = (many, ...targets) => {
   for (const target of targets) for (let n = 0; n < many; n++) keep(target, n);
   const held = { record: recordOf(1) };
   const sent = [];
+  const refused = [];
   const actor = running(
     handoffMachine,
     { scanIntervalMs: 1e9 },
@@ -30,6 +31,7 @@ const fallback = (many, ...targets) => {
         config: { ...DEFAULT_CONFIG, hintBatchBytesMax: BATCH_BYTES_MAX },
         self: SELF,
         store,
+        behind: { hintRefused: (owner) => refused.push(owner) },
         rounds: { current: 0 },
         nextNumber: numbers(),
         replica: { read: () => held.record },
@@ -46,7 +48,7 @@ const fallback = (many, ...targets) => {
       }),
   );
   const scan = () => actor.tell({ type: 'peer.recovered' });
-  return { ...actor, scan, keep, store, held, sent };
+  return { ...actor, scan, keep, store, held, sent, refused };
 };
 
 hints('are forgotten once their target confirms their batch, and not before', () => {
@@ -112,22 +114,32 @@ hints('of a target whose link is gone are passed over at once, as the inspector 
   });
 });
 
-hints('for a node that is gone go to the owners, and stay while there is no room for that', () => {
-  const few = fallback(10, 'gone');
-  few.scan();
-  assert.deepEqual(
-    OWNERS.map((owner) => few.store.hints.countOf(owner)),
-    [10, 10],
-  );
-  const full = fallback(100, 'gone');
-  full.scan();
-  assert.equal(full.store.hints.countOf(nodeId('gone')), 100);
-});
+hints(
+  'for a node that is gone go to the owners, and those that do not fit count as refused',
+  () => {
+    const few = fallback(10, 'gone');
+    few.scan();
+    assert.deepEqual(
+      OWNERS.map((owner) => few.store.hints.countOf(owner)),
+      [10, 10],
+    );
+    assert.deepEqual(few.refused, []);
+    const full = fallback(100, 'gone');
+    full.scan();
+    assert.deepEqual(full.store.hints.targets(), ['n2']);
+    assert.equal(full.store.hints.total, 100);
+    assert.deepEqual(full.refused, Array(100).fill('n3'));
+  },
+);
 
-hints('for a former owner hold up no others while they stay in a full store', () => {
-  const { scan, store, sent } = fallback(50, 'former', 'n2');
+hints('for a former owner are replaced even in a full store, and hold up no others', () => {
+  const { scan, store, sent, refused } = fallback(50, 'former', 'n2');
   scan();
-  assert.equal(store.hints.countOf(nodeId('former')), 50);
+  assert.deepEqual(
+    OTHER_MEMBERS.map((member) => store.hints.countOf(member)),
+    [0, 50, 50],
+  );
+  assert.deepEqual(refused, []);
   assert.deepEqual(
     sent.map(({ to }) => to),
     ['n2'],
