@@ -79,14 +79,15 @@ test('a lone call does not wait, and a spent turn yields even if time stands sti
   }
 });
 
-test('calls keep their order across turns, also under fake timers', async () => {
+test('calls on one key keep their order across turns, also under fake timers', async () => {
   await using node = await startNode({ config: { turnStepsMax: 2000 } });
   const db = node.client();
   await db.set('k', 'v');
   mock.timers.enable({ apis: ['setTimeout', 'setInterval'] });
   try {
     const settled = [];
-    await Promise.all(times(50, (at) => db.get(`k${at}`).then(() => settled.push(at))));
+    // After a page fault, reads of different keys may overtake each other (RULES A22).
+    await Promise.all(times(50, (at) => db.get('k').then(() => settled.push(at))));
     assert.deepEqual(settled, times(50, Number));
     const counts = await Promise.all(times(20, () => db.increment('n')));
     assert.deepEqual(
