@@ -60,12 +60,13 @@ const takeFirstEntry = (root: RootDatabase): Transaction | undefined => {
  */
 export const draftOf = (path: string): string => `${path}.new-${randomUUID()}`;
 
+const DRAFT = /^(.*)\.new-[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}(?:-lock)?$/;
+
 /** Deletes the drafts of `path` and their lock files, including those that a crash left behind. */
 export const removeDrafts = (path: string): void => {
   const directory = dirname(path);
   for (const name of namesIn(directory)) {
-    if (/^(.*)\.new(?:-[\da-f-]{36})?(?:-lock)?$/.exec(name)?.[1] !== basename(path)) continue;
-    rmSync(join(directory, name), { force: true });
+    if (DRAFT.exec(name)?.[1] === basename(path)) rmSync(join(directory, name), { force: true });
   }
 };
 

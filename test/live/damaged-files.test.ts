@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { draftOf } from '../../src/adapters/lmdb-claim.ts';
 import { META as PAGE, newerMeta, treeAt } from '../../src/adapters/lmdb-pages.ts';
 import { META } from '../../src/node/storage/meta/meta-rows.ts';
 import { compactDataDirectory, verifyDataDirectory } from '../../src/server/offline.ts';
@@ -170,9 +171,20 @@ files('half a file of the first start is no damage, and verify leaves an empty o
   writeFileSync(join(dataDir, 'coterie.mdb'), '');
   await assert.rejects(verifyDataDirectory(dataDir), /its coterie.mdb is empty/);
   assert.equal(statSync(join(dataDir, 'coterie.mdb')).size, 0);
-  writeFileSync(join(dataDir, 'coterie.mdb.new'), Buffer.alloc(4096));
+  writeFileSync(draftOf(join(dataDir, 'coterie.mdb')), Buffer.alloc(4096));
   await (await start(dataDir)).stop();
   assert.deepEqual(readdirSync(dataDir).toSorted(), STORE_FILES);
+});
+
+files("a start and verify keep a user's files that only resemble drafts", async () => {
+  const dataDir = join(dir, 'mine');
+  mkdirSync(dataDir);
+  const suffixes = ['.new', '.new-lock', `.new-${'1'.repeat(36)}`, '-guard.new'];
+  const mine = suffixes.map((suffix) => `coterie.mdb${suffix}`);
+  for (const name of mine) writeFileSync(join(dataDir, name), 'mine');
+  await (await start(dataDir)).stop();
+  await verifyDataDirectory(dataDir);
+  assert.deepEqual(readdirSync(dataDir).toSorted(), [...STORE_FILES, ...mine].toSorted());
 });
 
 /** Runs a command, and returns its syncs and renames. */
