@@ -4,12 +4,20 @@
  */
 import { randomBytes } from 'node:crypto';
 import { clearTimeout, setTimeout } from 'node:timers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { CommitResult, Writing } from '../ports/storage.ts';
 
 /** For so many bytes the deadline is one more: a disk of a megabyte a second does not hang. */
 const DEADLINE_BYTES = 10_000_000;
 /** A job waits this share of the deadline before the pool is probed, and as long for the probe. */
 const PROBE_SHARE = 1 / 20;
+/** How often a commit that waits for disk space checks for it. */
+const SPACE_POLL_MS = 100;
+
+/** A commit failed on a full disk and changed nothing, so it can be retried. */
+export class DiskFullError extends Error {}
+
+type Attempt = CommitResult | { readonly type: 'disk-full'; readonly reason: string };
 
 /** Answers each commit once, in order. After the first failure all fail. */
 export class CommitQueue<Changes> {
@@ -17,6 +25,9 @@ export class CommitQueue<Changes> {
   readonly #deadlineMs: number;
   readonly #sync: (() => Promise<unknown>) | undefined;
   #waitsForThread = false;
+  /** Defined while commits may wait for disk space. */
+  #isDiskFull: (() => boolean) | undefined;
+  #waitsForSpace = false;
   /** The end of the job under way. It may come long after the job has failed as late. */
   #jobEnd: Promise<void> | undefined;
   #waiting = new Batch<Changes>();
@@ -43,6 +54,16 @@ export class CommitQueue<Changes> {
     return this.#waitsForThread;
   }
 
+  /** Whether the commit in progress has failed on a full disk, and has not succeeded since. */
+  get waitsForSpace(): boolean {
+    return this.#waitsForSpace;
+  }
+
+  /** From now on, a commit that throws DiskFullError is retried once `isDiskFull` returns false. */
+  retryOnFullDisk(isDiskFull: () => boolean): void {
+    this.#isDiskFull = isDiskFull;
+  }
+
   get writing(): Writing | undefined {
     return this.#jobEnd && { hangs: this.#failure !== undefined, ended: this.#jobEnd };
   }
@@ -55,8 +76,12 @@ export class CommitQueue<Changes> {
     if (!this.#isBusy) void this.#writeAll();
   }
 
-  /** Calls `task` once no commit is under way, never within this call. */
+  /**
+   * Calls `task` once no commit is under way, never within this call. A commit that waits for disk
+   * space gets one last attempt.
+   */
   whenIdle(task: () => void): void {
+    this.#isDiskFull = undefined;
     this.#idle = task;
     if (!this.#isBusy) void this.#writeAll();
   }
@@ -82,9 +107,18 @@ export class CommitQueue<Changes> {
 
   async #commit({ changes, bytes }: Batch<Changes>): Promise<CommitResult> {
     const deadlineMs = Math.round(this.#deadlineMs * (1 + bytes / DEADLINE_BYTES));
-    const result = await this.#resultOf(this.#write(changes), deadlineMs);
-    if (result.type === 'failed' || this.#sync === undefined) return result;
-    return this.#resultOf(this.#sync(), deadlineMs);
+    let result = await this.#resultOf(this.#write(changes), deadlineMs);
+    while (result.type === 'disk-full' && this.#isDiskFull !== undefined) {
+      this.#waitsForSpace = true;
+      do await sleep(SPACE_POLL_MS);
+      while (this.#isDiskFull?.() === true);
+      result = await this.#resultOf(this.#write(changes), deadlineMs);
+    }
+    if (result.type === 'durable' && this.#sync !== undefined) {
+      result = await this.#resultOf(this.#sync(), deadlineMs);
+    }
+    this.#waitsForSpace = false;
+    return result.type === 'disk-full' ? { type: 'failed', reason: result.reason } : result;
   }
 
   /**
@@ -92,11 +126,11 @@ export class CommitQueue<Changes> {
    * begins jobs in order, so `job` has begun once a later one has ended. An earlier one would not
    * show that, since other threads can queue work in between.
    */
-  #resultOf(job: Promise<unknown>, deadlineMs: number): Promise<CommitResult> {
+  #resultOf(job: Promise<unknown>, deadlineMs: number): Promise<Attempt> {
     return new Promise((resolve) => {
       const probeMs = this.#deadlineMs * PROBE_SHARE;
       let hasEnded = false;
-      const end = (result: CommitResult): void => {
+      const end = (result: Attempt): void => {
         hasEnded = true;
         this.#waitsForThread = false;
         clearTimeout(timer);
@@ -116,13 +150,17 @@ export class CommitQueue<Changes> {
         // This job needs a thread, but no disk.
         randomBytes(1, startDeadline);
       }, probeMs);
-      const jobEnded = (result: CommitResult): void => {
+      const jobEnded = (result: Attempt): void => {
         this.#jobEnd = undefined;
         end(result);
       };
       this.#jobEnd = job.then(
         () => jobEnded({ type: 'durable' }),
-        (error: Error) => jobEnded({ type: 'failed', reason: error.message }),
+        (error: Error) =>
+          jobEnded({
+            type: error instanceof DiskFullError ? 'disk-full' : 'failed',
+            reason: error.message,
+          }),
       );
     });
   }

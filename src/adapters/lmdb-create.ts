@@ -1,5 +1,14 @@
 /** Creates LMDB's files so that a power loss, a full disk or a concurrent start does no harm. */
-import { accessSync, chmodSync, constants, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  accessSync,
+  chmodSync,
+  closeSync,
+  constants,
+  openSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
 import { constants as system } from 'node:os';
 import { dirname } from 'node:path';
 import { DataDirectoryError } from './data-lock.ts';
@@ -10,6 +19,10 @@ import { keepOwner, replaceFile } from './replace-file.ts';
 
 /** An upper bound for the size of a lock file. */
 const LOCK_FILE_BYTES = 16 * 1024;
+/** No file system has smaller blocks. In a lock file, the last byte of each block is padding. */
+const BLOCK_BYTES = 512;
+/** These cover the header of a lock file and LMDB's 126 reader slots, which take 64 bytes each. */
+const LOCK_FILE_BLOCKS = 17;
 
 type NewFile = {
   readonly isNeeded: (path: string) => boolean;
@@ -27,6 +40,7 @@ export const ensureFile = (path: string, { isNeeded, neededBytes, write }: NewFi
   refuseFullDisk(path, neededBytes);
   const draft = draftOf(path);
   try {
+    allocateLockFile(`${draft}-lock`);
     write(draft);
     // The lock of the directory does not reach a node in another container, which may have been first.
     if (isNeeded(path)) replaceFile(draft, path);
@@ -41,10 +55,28 @@ export const ensureFile = (path: string, { isNeeded, neededBytes, write }: NewFi
 /** Makes sure that LMDB can write the lock file of `path`, since it kills the process otherwise. */
 export const ensureLockFile = (path: string): void => {
   const lock = `${path}-lock`;
-  if (!isEmpty(lock)) return accessSync(lock, constants.R_OK | constants.W_OK);
-  refuseFullDisk(path, LOCK_FILE_BYTES);
-  writeFileSync(lock, '', { flag: 'a' });
-  matchAccess(lock, path);
+  const isNew = isEmpty(lock);
+  if (isNew) refuseFullDisk(path, LOCK_FILE_BYTES);
+  else accessSync(lock, constants.R_OK | constants.W_OK);
+  // Closing a lock file releases this process's locks on it, so one that may be in use is not opened.
+  if (isNew || statSync(lock).blocks === 0) allocateLockFile(lock);
+  if (isNew) matchAccess(lock, path);
+};
+
+/**
+ * LMDB writes a lock file through a memory map, where a block that the disk cannot provide kills the
+ * process with SIGBUS. An ordinary write only throws. It changes nothing but padding, since another
+ * process may be using the file by now.
+ */
+const allocateLockFile = (lock: string): void => {
+  const file = openSync(lock, constants.O_WRONLY | constants.O_CREAT);
+  try {
+    for (let blocks = 1; blocks <= LOCK_FILE_BLOCKS; blocks++) {
+      writeSync(file, Uint8Array.of(0), 0, 1, blocks * BLOCK_BYTES - 1);
+    }
+  } finally {
+    closeSync(file);
+  }
 };
 
 /**
@@ -66,7 +98,6 @@ const isMissingFile = (error: unknown): boolean => {
   return code === 'ENOENT' || code === system.errno.ENOENT;
 };
 
-/** LMDB maps the files it creates: if the disk has no space for them, the system kills the process. */
 const refuseFullDisk = (path: string, neededBytes: number): void => {
   const { freeBytes } = diskSpace(dirname(path));
   if (freeBytes >= neededBytes) return;

@@ -1,9 +1,8 @@
-/** Explains why LMDB has failed a commit. */
-import { bytesText } from '../core/base/bytes-text.ts';
-import { diskSpace } from './disk-space.ts';
-
-/** A file system may refuse writes while it still reports a little room. */
-const FULL_BELOW_BYTES = 4 * 2 ** 20;
+/** Explains why LMDB has failed a commit, and decides whether the commit may be retried. */
+import type { RootDatabase } from 'lmdb';
+import { DiskFullError } from './commit-queue.ts';
+import { START_ADVICE, fullDiskAt } from './full-disk.ts';
+import type { MapPurpose } from './lmdb-map.ts';
 
 const NO_ROOM = /no space|not enough space|quota/i;
 /** LMDB also reports a short write as EIO. */
@@ -15,27 +14,39 @@ const DAMAGE =
   'unless the disk has failed, the data file is probably damaged, even if `coterie verify` passes: ' +
   'run `coterie compact` on its directory, or start the node on an empty one if there are other replicas';
 
-/** LMDB's error holds its cause as another promise, whose rejection must be handled as well. */
-export const commitFailureOf = (path: string, error: unknown): Promise<unknown> =>
-  Promise.resolve((error as { readonly commitError?: Promise<never> }).commitError).then(
-    () => error,
-    (cause: unknown) => new Error(explained(path, String(cause))),
-  );
-
-const explained = (path: string, cause: string): string => {
-  const freeBytes = freeBytesAt(path);
-  if (freeBytes < FULL_BELOW_BYTES) {
-    return `${cause}; the disk is full (${bytesText(freeBytes)} free): make room, and start again on the same directory`;
-  }
-  if (NO_ROOM.test(cause)) return cause;
-  return `${cause}; ${EIO.test(cause) ? SHORT_WRITE : DAMAGE}`;
+type OpenFile = {
+  readonly root: RootDatabase;
+  readonly path: string;
+  readonly purpose: MapPurpose;
 };
 
-const freeBytesAt = (path: string): number => {
+/** LMDB's error holds its cause as another promise, whose rejection must be handled as well. */
+export const commitFailureOf = (file: OpenFile, error: unknown): Promise<unknown> =>
+  Promise.resolve((error as { readonly commitError?: Promise<never> }).commitError).then(
+    () => error,
+    (cause: unknown) => explained(file, String(cause)),
+  );
+
+const explained = ({ root, path, purpose }: OpenFile, cause: string): Error => {
+  const fullDisk = fullDiskAt(path);
+  if (fullDisk !== undefined) {
+    const message = `${cause}; ${fullDisk}${purpose === 'serve' ? `: ${START_ADVICE}` : ''}`;
+    return isFatal(root) ? new Error(message) : new DiskFullError(message);
+  }
+  if (NO_ROOM.test(cause)) return new Error(cause);
+  return new Error(`${cause}; ${EIO.test(cause) ? SHORT_WRITE : DAMAGE}`);
+};
+
+/**
+ * LMDB rolls a failed commit back, unless writing its meta page failed. It then refuses every new
+ * transaction. Only a read shows that safely, since a write would never end.
+ */
+const isFatal = (root: RootDatabase): boolean => {
   try {
-    return diskSpace(path).freeBytes;
+    root.resetReadTxn();
+    root.getKeysCount();
+    return false;
   } catch {
-    // A failed disk may refuse this too, which must not hide the first error.
-    return Infinity;
+    return true;
   }
 };

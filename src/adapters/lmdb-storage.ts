@@ -1,7 +1,7 @@
 /**
  * The storage port on LMDB: one environment, a database for each table, binary keys, and no
  * `overlappingSync`, so that what is visible is durable. After the first failed or late commit all
- * others fail, and the node stops.
+ * others fail, and the node stops. A commit that finds the disk full may wait for space instead.
  */
 import { mkdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -18,6 +18,7 @@ import {
 import type { Storage, StorageOp, StorageTable } from '../ports/storage.ts';
 import { CommitQueue } from './commit-queue.ts';
 import { diskSpace } from './disk-space.ts';
+import { fullDiskAt } from './full-disk.ts';
 import { claimFile, draftOf, inUse, removeDrafts } from './lmdb-claim.ts';
 import { ensureFile, ensureLockFile } from './lmdb-create.ts';
 import { commitFailureOf } from './lmdb-failure.ts';
@@ -93,7 +94,7 @@ export const openLmdbStorage = (
     try {
       await Promise.all([committed, root.batch(() => undefined)]);
     } catch (error) {
-      throw await commitFailureOf(path, error);
+      throw await commitFailureOf({ root, path, purpose }, error);
     }
     // A deleted file takes commits as before, but nobody will ever read them.
     statSync(path);
@@ -160,6 +161,8 @@ export const openLmdbStorage = (
       commits.add(ops, bytes, done);
     },
     waitsForThread: () => commits.waitsForThread,
+    retryOnFullDisk: () => commits.retryOnFullDisk(() => fullDiskAt(path) !== undefined),
+    waitsForSpace: () => commits.waitsForSpace,
     writing: () => commits.writing,
     birthmark: () => birthmarkOf(path),
     usage: () => {

@@ -169,6 +169,8 @@ export class Node {
       fileBytes: storage.usage().fileBytes,
     });
     this.#saveBook(this.#components.map.book, () => {
+      // Only now: a node that cannot store its start serves nothing, so it exits instead of waiting.
+      storage.retryOnFullDisk?.();
       // Before any actor: one that finds a damaged row writes marks that vouch for this file.
       this.#components.completeness.begin();
       this.#supervisor.start();
@@ -448,7 +450,7 @@ export class Node {
   #finish(): void {
     // After a failed commit nothing more is written: later changes may build on what was lost.
     const hasFailed = this.#state === 'stopped';
-    const { clock, links, storage } = this.#parts;
+    const { clock, links, storage, trace } = this.#parts;
     const wasStopping = hasFailed || this.#state === 'draining';
     this.#state = 'stopped';
     if (!wasStopping) this.#capabilities.events.stopping();
@@ -463,7 +465,12 @@ export class Node {
       // A drain that ran out of time has left acknowledged writes in memory. Even without them the
       // commit stores the time, by which `compact` drops expired values.
       this.#components.store.index.saveAll();
-      if (!hasFailed) this.#components.store.commit(() => undefined);
+      const { store } = this.#components;
+      const committed = (reason: string | undefined): void => {
+        if (reason === undefined) return;
+        trace.log('error', 'node.stop.unsaved', { reason, changes: store.buffered });
+      };
+      if (!hasFailed) store.commit(committed);
       // Commits keep their order, so a disk with this row has every dot of those actors (RULES A4).
       const actors = this.#components.replica.actors.seal();
       if (actors !== undefined) this.#identity = { ...this.#identity, actors };

@@ -118,6 +118,13 @@ export type Storage = {
   commit(ops: readonly StorageOp[], done: (result: CommitResult) => void): void;
   /** Whether a commit is a second late while other work holds all threads (RULES A25). */
   waitsForThread?(): boolean;
+  /**
+   * From now until `close`, a commit that finds the disk full does not fail. It is retried unchanged
+   * once there is space, and later commits wait behind it (RULES A14).
+   */
+  retryOnFullDisk?(): void;
+  /** Whether a commit waits for disk space. */
+  waitsForSpace?(): boolean;
   /** The commit that the disk is working on, if any. Absent where none can outlast its answer. */
   writing?(): Writing | undefined;
   /**
@@ -156,6 +163,9 @@ export type Storage = {
    * estimate while there are many of those. Absent without a log or without pages.
    */
   recordCount?(): number;
-  /** Finishes the commits under way, then calls `done`. No other call may follow. */
+  /**
+   * Finishes the commits under way, then calls `done`. They fail if the disk is still full. No other
+   * call may follow.
+   */
   close(done: () => void): void;
 };

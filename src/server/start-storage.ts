@@ -1,6 +1,7 @@
 /** Opens the data directory of a starting node, whose predecessor may still be stopping. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DataDirectoryError, lockDataDirectory } from '../adapters/data-lock.ts';
+import { START_ADVICE, fullDiskAt } from '../adapters/full-disk.ts';
 import { pinoTrace } from '../adapters/pino-trace.ts';
 import { systemClock } from '../adapters/system-clock.ts';
 import type { Storage } from '../ports/storage.ts';
@@ -23,6 +24,15 @@ const open = ({ options, config }: StartPlan): LockedStorage => {
   }
 };
 
+/** Any step of opening may fail on a full disk, and each has its own error for that. */
+const withDiskAdvice = (error: DataDirectoryError): DataDirectoryError => {
+  const { problem } = error;
+  const fullDisk = fullDiskAt(problem.path);
+  if (problem.type !== 'unusable' || fullDisk === undefined) return error;
+  const reason = `${problem.reason}; ${fullDisk}: ${START_ADVICE}`;
+  return new DataDirectoryError({ ...problem, reason });
+};
+
 /** Rejects with DataDirectoryError: after `lockWaitMs` if another process holds it, else at once. */
 export const openWhenFree = async (plan: StartPlan): Promise<LockedStorage> => {
   const { id, logLevel = 'info', logTo } = plan.options;
@@ -32,7 +42,8 @@ export const openWhenFree = async (plan: StartPlan): Promise<LockedStorage> => {
     try {
       return open(plan);
     } catch (error) {
-      if (!(error instanceof DataDirectoryError) || error.problem.type !== 'locked') throw error;
+      if (!(error instanceof DataDirectoryError)) throw error;
+      if (error.problem.type !== 'locked') throw withDiskAdvice(error);
       if (error.problem.pid === process.pid || systemClock.monotonicMs() >= untilMs) throw error;
       if (isFirst) {
         const trace = pinoTrace(logLevel, id === undefined ? {} : { node: id }, logTo);

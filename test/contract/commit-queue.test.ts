@@ -1,6 +1,6 @@
 /** What is said of commits that LMDB makes, fails or never ends. */
 import * as assert from 'node:assert/strict';
-import { CommitQueue } from '../../src/adapters/commit-queue.ts';
+import { CommitQueue, DiskFullError } from '../../src/adapters/commit-queue.ts';
 import { holdThreads } from '../busy-pool.ts';
 import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
@@ -95,6 +95,72 @@ for (const [step, write, sync] of [
     assert.deepEqual([said, queue.waitsForThread], [['failed'], false]);
   });
 }
+
+/** A queue whose commit `a` has found the disk full, with `b` behind it. */
+const waitingForSpace = async (deadlineMs) => {
+  const disk = { isFull: true };
+  const slow = slowDisk(deadlineMs);
+  slow.queue.retryOnFullDisk(() => disk.isFull);
+  ['a', 'b'].forEach((change) => slow.add(change));
+  slow.begun[0].fail(new DiskFullError('full'));
+  await turn();
+  return { ...slow, disk };
+};
+
+queues('a commit that finds the disk full is retried unchanged, before later ones', async () => {
+  const { queue, begun, said, add, disk } = await waitingForSpace();
+  add('c');
+  await pause(250);
+  assert.deepEqual([begun.length, said, queue.waitsForSpace], [1, [], true]);
+  disk.isFull = false;
+  await eventually('a retry', () => begun.length === 2);
+  begun[1].fail(new DiskFullError('full again'));
+  await eventually('another retry', () => begun.length === 3);
+  assert.equal(queue.waitsForSpace, true);
+  begun[2].succeed();
+  await turn();
+  assert.deepEqual([said, queue.waitsForSpace], [['a durable'], false]);
+  assert.deepEqual(
+    begun.map(({ changes }) => changes.join()),
+    ['a', 'a', 'a', 'b,c'],
+  );
+  begun[3].succeed();
+});
+
+queues('the wait for space has no deadline, but the retry has one', async () => {
+  const { begun, said, disk } = await waitingForSpace(20);
+  await pause(250);
+  assert.deepEqual(said, []);
+  disk.isFull = false;
+  await eventually('both have failed', () => said.length === 2);
+  assert.deepEqual([said, begun.length], [['a failed', 'b failed'], 2]);
+});
+
+queues('a retry that fails for another reason is final', async () => {
+  const { queue, begun, said, disk } = await waitingForSpace();
+  disk.isFull = false;
+  await eventually('a retry', () => begun.length === 2);
+  begun[1].fail(new Error('EIO'));
+  await eventually('both have failed', () => said.length === 2);
+  assert.deepEqual([said, queue.waitsForSpace], [['a failed', 'b failed'], false]);
+});
+
+queues('closing ends the wait for space with one last attempt', async () => {
+  const { queue, begun, said } = await waitingForSpace();
+  queue.whenIdle(() => said.push('idle'));
+  await eventually('a retry', () => begun.length === 2);
+  begun[1].fail(new DiskFullError('full'));
+  await eventually('it is idle', () => said.includes('idle'));
+  assert.deepEqual(said, ['a failed', 'b failed', 'idle']);
+});
+
+queues('a full disk fails a commit unless retries were asked for', async () => {
+  const { begun, said, add } = slowDisk();
+  add('a');
+  begun[0].fail(new DiskFullError('full'));
+  await turn();
+  assert.deepEqual(said, ['a failed']);
+});
 
 queues('an answer that throws does not keep the others from theirs', async () => {
   const { queue, begun, said, add } = slowDisk();

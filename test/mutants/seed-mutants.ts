@@ -193,6 +193,12 @@ const WRITES: readonly SeedMutant[] = [
     options: SPLITS,
   },
   {
+    name: 'a commit that is not retried on a full disk (A14)',
+    changes: [['src/node/node', 'storage.retryOnFullDisk?.();', '']],
+    invariant: 'a full disk stops no node',
+    options: { faults: ['full-disk'] },
+  },
+  {
     name: 'no cap on coordinators',
     changes: [
       ['src/node/requests/coordinator/nursery', 'this.#alive.size >= this.#aliveMax', 'false'],

@@ -812,6 +812,37 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/redis/commands/sentinel-commands', 'server.node.isWritable()', 'true']],
     story: ['test/sim/sentinel-stories', 'names no master'],
   },
+  // Seeds judge neither what a node with a full disk holds in memory, nor which reads it serves.
+  {
+    name: 'a measurement of free space that never ages (A14)',
+    changes: [['src/node/storage/store/free-space', 'isEnough && isRecent', 'isEnough']],
+    story: ['test/sim/full-disk-stories', 'measure their disks again'],
+  },
+  {
+    name: 'writes that are buffered behind a waiting commit (A14)',
+    changes: [['src/node/storage/store/free-space', 'isBlocked || ', '']],
+    story: ['test/sim/full-disk-stories', 'even if replica.freeBytesMin is 0'],
+  },
+  {
+    name: 'replies that queue behind a waiting commit (A14)',
+    changes: [['src/node/storage/store/record-store', "kind === 'reply'", 'false']],
+    story: ['test/sim/full-disk-stories', 'replies do not queue'],
+  },
+  {
+    name: 'hinted handoff behind a waiting commit (A14)',
+    changes: [['src/node/repair/handoff/handoff-service', 'store.waitsForSpace', 'false']],
+    story: ['test/sim/full-disk-stories', 'hinted handoff pauses'],
+  },
+  {
+    name: 'a transfer behind a waiting commit (A14)',
+    changes: [['src/node/repair/transfer/transfer-service', 'store.waitsForSpace', 'false']],
+    story: ['test/sim/full-disk-stories', 'transfers nothing'],
+  },
+  {
+    name: 'a promise that a full disk cannot save (A14)',
+    changes: [['src/node/features/strong/acceptor-service', 'votes !== held &&', 'false &&']],
+    story: ['test/sim/full-disk-stories', 'strong keys stay readable'],
+  },
   // A command that is dropped with its connection has an unknown outcome.
   {
     name: 'a close that overtakes the last input (A24)',

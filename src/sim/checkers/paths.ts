@@ -27,6 +27,7 @@ export const PATHS = [
   'strict put refused',
   'overload answered',
   'storage refused',
+  'request while a commit waits for space',
   'retry recognised',
   'forwarded',
   'fallback asked',
@@ -148,6 +149,7 @@ export class Paths {
         }
         return;
       case 'asked':
+        if (event.host.disk.waitsForSpace) this.add('request while a commit waits for space');
         if (event.request.type !== 'put') return;
         if (event.request.mode === 'last-write-wins') this.add('last-write-wins put');
         if (event.request.expiresAt !== undefined) this.#mortalPuts.add(event.request.putId);

@@ -29,7 +29,7 @@ import { demand } from './invariants.ts';
 const COMMIT_DEADLINE_MS = 10_000;
 /** The adapter reports after so long that a commit waits for a thread. */
 const THREAD_WAIT_MS = 1000;
-const POOL_POLL_MS = 50;
+const POLL_MS = 50;
 
 export type DiskFaults = {
   /** How long a commit takes, ms: from, to. */
@@ -38,7 +38,7 @@ export type DiskFaults = {
   readMs?: readonly [number, number] | undefined;
   /** Other work holds all threads, so commits neither end nor fail. */
   isPoolBusy?: boolean;
-  /** A commit of more bytes than this fails: the disk is full. */
+  /** A commit of more bytes than this finds the disk full, and fails or waits for space. */
   freeBytes: number;
   totalBytes?: number;
   /** The next commit fails, and every later one of the same life. */
@@ -61,6 +61,8 @@ type Life = {
   closing: (() => void) | undefined;
   /** Why a commit has failed. Those after it are never tried. */
   failure?: string | undefined;
+  /** Whether the oldest commit has found the disk full, and will be retried. */
+  waitsForSpace?: boolean;
 };
 
 export class SimDisk {
@@ -87,10 +89,16 @@ export class SimDisk {
     this.#life = life;
     const prefetched = new Set<string>();
     let isClosed = false;
+    let retriesOnFullDisk = false;
     let lastDue = 0;
     let diskReads = 0;
     const endOldest = (): void => {
-      if (this.faults.isPoolBusy === true) return void clock.setTimeout(endOldest, POOL_POLL_MS);
+      if (this.faults.isPoolBusy === true) return void clock.setTimeout(endOldest, POLL_MS);
+      const [next] = life.underWay;
+      const mayWait = retriesOnFullDisk && !isClosed && life.failure === undefined;
+      life.waitsForSpace =
+        mayWait && next !== undefined && this.#failureOf(next.ops, next.tookMs) === 'ENOSPC';
+      if (life.waitsForSpace) return void clock.setTimeout(endOldest, POLL_MS);
       const oldest = life.underWay.shift();
       if (this.#life !== life || oldest === undefined) return;
       const { ops, given, tookMs, done } = oldest;
@@ -147,6 +155,8 @@ export class SimDisk {
       waitsForThread: () =>
         this.faults.isPoolBusy === true &&
         clock.monotonicMs() - (life.underWay[0]?.begunMs ?? Infinity) >= THREAD_WAIT_MS,
+      retryOnFullDisk: () => void (retriesOnFullDisk = true),
+      waitsForSpace: () => life.waitsForSpace === true,
       birthmark: () => String(this.#births),
       usage: () => ({
         fileBytes: this.#grownBytes ?? this.#fileBytes(),
@@ -180,6 +190,15 @@ export class SimDisk {
     return this.#pageCache.length + this.#life.underWay.length;
   }
 
+  get waitsForSpace(): boolean {
+    return this.#life.waitsForSpace === true;
+  }
+
+  /** Whether a commit of the running process has failed. */
+  get hasFailed(): boolean {
+    return this.#life.failure !== undefined;
+  }
+
   /** What a power loss now would leave. */
   readonly platter: StorageReader = {
     get: (table, key) => this.#table(table).get(byteString(key))?.slice(),
@@ -190,7 +209,7 @@ export class SimDisk {
   crash(random: Random): void {
     const { underWay, failure } = this.#life;
     const made = random.integer(underWay.length + 1);
-    if (failure === undefined)
+    if (failure === undefined && !this.waitsForSpace)
       this.#pageCache.push(...underWay.slice(0, made).map(({ ops }) => ops));
     this.#endLife();
   }

@@ -82,6 +82,8 @@ export const INVARIANTS = {
   'safe means caught up':
     'when the statuses are safe, each node has what its co-owners held when it started or returned',
   'former owners hold on': 'a former owner deletes a record only when every owner has it on disk',
+  'a full disk stops no node':
+    'a node that has begun to serve does not exit for lack of disk space',
   bounded: 'coordinators and hints stay below their caps',
   'the nursery empties': 'no coordinator outlives its request',
   'memory is returned': 'once its clients have gone, no node holds or reserves memory for them',

@@ -349,7 +349,7 @@ export class World {
     this.lose(host, 'memory');
   }
 
-  /** Stops the node cleanly, with nothing lost, then calls `stopped`. */
+  /** Stops the node cleanly, then calls `stopped`. Nothing is lost, unless its last commit fails. */
   stop(host: Host, stopped: () => void): void {
     const { node, lives } = host;
     if (node === undefined || node.state === 'draining' || node.state === 'stopped') return;
@@ -359,6 +359,7 @@ export class World {
       this.say(
         `${host.id} has stopped with ${node.status().buffered} unwritten, ${host.disk.unsynced} unsynced`,
       );
+      if (host.disk.hasFailed) this.lose(host, 'memory');
       host.node = undefined;
       host.clock.end();
       host.disk.crash(this.random(`${host.id} stop ${host.lives}`));

@@ -64,7 +64,7 @@ export class AcceptorService {
   }
 
   #vote(question: AcceptorQuestion): AcceptorAnswer | Objection {
-    const { rows } = this.#dependencies;
+    const { rows, store } = this.#dependencies;
     const { request, shard, key } = question;
     const row = this.rowOf(shard, key);
     const held = rows.votes.get(shard)!;
@@ -86,6 +86,8 @@ export class AcceptorService {
     }
     const votes = promise(held, question.ballot);
     if (votes === 'preempted') return votes;
+    // A promise that cannot be saved would hold up this acceptor's answers to all reads.
+    if (votes !== held && store.refusalOf('delete')?.code === 'INSUFFICIENT_STORAGE') return 'full';
     rows.setVotes(shard, votes);
     return { type: 'strong.promised', request, stamp, value, floor: votes.floor };
   }

@@ -49,7 +49,7 @@ export class PrefixSearches {
     const { done, partitions, hasFound } = search;
     const progress = partitions.length === 0 ? 1 : done / partitions.length;
     // A delete that is only buffered could be lost, and its value show again.
-    store.whenAllDurable(() => answer({ type: 'search', progress, hasFound }));
+    store.whenAllDurable(() => answer({ type: 'search', progress, hasFound }), 'reply');
   }
 
   /** Call for each changed record. */

@@ -202,7 +202,7 @@ const recover =
           return { shard, epoch: { number, acceptors, sources, isRecovery: true, versionFloor } };
         });
         shards.announce(epochs);
-        rows.whenAllDurable(() => answer({ ...plan, recovered: true }));
+        rows.whenAllDurable(() => answer({ ...plan, recovered: true }), 'step');
       });
     });
   };

@@ -22,7 +22,7 @@ import * as forms from '../../../wire/strong-forms.ts';
 import type { FirstEpochs, ShardEpoch } from '../../../wire/strong-forms.ts';
 import { shardKey } from '../../../wire/strong-messages.ts';
 import type { NodeBasics } from '../../runtime/capability/capability.ts';
-import type { CommitShare, RecordStore } from '../../storage/store/record-store.ts';
+import type { CommitShare, DurableTask, RecordStore } from '../../storage/store/record-store.ts';
 import {
   isSoundStrongRow,
   strongChecksumOf,
@@ -208,8 +208,8 @@ export class StrongStore {
     else task();
   }
 
-  whenAllDurable(task: () => void): void {
-    this.#dependencies.store.whenAllDurable(task);
+  whenAllDurable(task: () => void, kind: DurableTask = 'reply'): void {
+    this.#dependencies.store.whenAllDurable(task, kind);
   }
 
   #change(id: string, change: Change): void {

@@ -54,7 +54,7 @@ export const answerTreeQuestion = (
         const roots = commonRoots(parts, from);
         const views = encodeViews(parts.ring, roots);
         reply({ type: 'roots', request, roots: encodeRoots(roots), views });
-      });
+      }, 'reply');
       return;
     }
     case 'branches.ask': {

@@ -30,6 +30,8 @@ export class HandoffService implements HandoffPorts {
   sendBatch(passedOver: readonly NodeId[]): void {
     const { store, ring, rounds, tell, send, admission, nextNumber } = this.#dependencies;
     admission.begin('handoff');
+    // The deletes of delivered hints would pile up in memory behind a commit that waits.
+    if (store.waitsForSpace) return tell({ type: 'batch.none' });
     const targets = store.hints.targets();
     const nodes = ring.nodesOfSite();
     for (const former of targets) if (!nodes.includes(former)) this.#retarget(former);

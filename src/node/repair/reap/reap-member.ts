@@ -65,7 +65,7 @@ export class ReapMember {
       const { batch } = message;
       const said = { agreed, ...(reason === undefined ? {} : { reason }) };
       // The confirmation must still hold after a crash.
-      store.whenAllDurable(() => reply({ type: 'fence.up', batch, ...said }));
+      store.whenAllDurable(() => reply({ type: 'fence.up', batch, ...said }), 'reply');
     } else if (message.type === 'forget') this.#purge(from, message.batch, message.agreed);
   }
 

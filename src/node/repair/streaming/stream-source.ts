@@ -53,7 +53,7 @@ const answerComparison = (parts: DeskParts, question: Question<'compare'>, reply
     if (agrees(parts, question) && completeness.generation === generation) {
       reply({ type: 'compared', request, complete, generation, root, leaves });
     } else reply({ type: 'stream.refused', request });
-  });
+  }, 'reply');
 };
 
 const answerPage = (parts: SourceParts, question: Question<'page.ask'>, reply: Reply): void => {

@@ -61,7 +61,9 @@ export class TransferService implements TransferPorts {
   offerBatch(passedOver: ReadonlySet<PartitionId>): void {
     const { ring, store, tell, send, admission, nextNumber, movesArePaused } = this.#dependencies;
     admission.begin('transfer');
-    if (movesArePaused()) return tell({ type: 'batch.none', isScanComplete: false });
+    // The deletes of transferred records would pile up in memory behind a commit that waits.
+    if (movesArePaused() || store.waitsForSpace)
+      return tell({ type: 'batch.none', isScanComplete: false });
     let searches = 0;
     for (const partition of this.#comparedFirst(this.departing())) {
       const owners = ring.ownersIn(partition);
@@ -182,7 +184,7 @@ export class TransferService implements TransferPorts {
     });
     store.whenAllDurable(() => {
       if (agrees()) reply({ type: 'offer.answered', batch, wanted });
-    });
+    }, 'reply');
   }
 
   paceMs(carried: Carried): number {

@@ -225,6 +225,8 @@ export class Replica {
     };
     const mintSame = (): MintReply => {
       const isHeld = sameRecord(stored, base);
+      const full = isHeld || !store.waitsForSpace ? undefined : store.refusalOf('delete');
+      if (full !== undefined) return refuse(full.code, full.message);
       const how = { isNew: !isHeld, isMadeOfHeld: isHeld, context: NO_CONTEXT };
       return this.#keep(key, slot, { record: base, me }, how);
     };
@@ -451,7 +453,7 @@ export class Replica {
   keepHint(key: Key, owner: NodeId): void {
     const { clocks, trace, store } = this.#parts;
     if (store.open(key).held === 'nothing') return;
-    if (!store.hints.hasRoomFor([owner], key)) {
+    if (store.waitsForSpace || !store.hints.hasRoomFor([owner], key)) {
       this.#parts.hintRefused?.(owner);
       // A full store refuses a hint with every write.
       this.#limitedLog((unsaid) =>

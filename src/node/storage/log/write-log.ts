@@ -115,6 +115,8 @@ export const withWriteLog = (
     checkLog: (rowsMax, isSound) => log.check(rowsMax, isSound),
     loggedBytes: () => log.heldBytes,
     waitsForThread: () => base.waitsForThread?.() === true,
+    retryOnFullDisk: () => base.retryOnFullDisk?.(),
+    waitsForSpace: () => base.waitsForSpace?.() === true,
     ...(base.writing === undefined ? {} : { writing: () => base.writing!() }),
     diskReads: () => base.diskReads?.() ?? 0,
     birthmark: () => base.birthmark(),

@@ -8,7 +8,10 @@
  *   exhausted   none
  *
  * Where the file has less address space left than disk space, that counts as the disk's free space.
+ * While a commit waits for space, the level is `exhausted`, whatever the disk reports.
  */
+import { knob } from '../../../core/base/knobs.ts';
+import type { Clock } from '../../../ports/clock.ts';
 import type { Storage } from '../../../ports/storage.ts';
 import type { Trace } from '../../../ports/trace.ts';
 
@@ -27,20 +30,31 @@ const RESERVE_BYTES_MAX = 16 * 2 ** 20;
 const RESERVES_FOR_PUTS = 1.5;
 /** A pass of the write log leaves more, so that puts can resume after it. */
 const RESERVES_FOR_PASS = 2;
+/** Another program may fill the disk at any time, so an older measurement admits no write. */
+const MEASUREMENT_AGE_MS_MAX = knob('space.measurementAgeMs', 100, [0]);
+
+type Dependencies = {
+  readonly storage: Storage;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly trace: Trace;
+};
 
 export class FreeSpace {
   readonly #storage: Storage;
+  readonly #clock: Dependencies['clock'];
   readonly #trace: Trace;
   readonly #floorBytes: number;
   readonly #reserveBytes: number;
   /** As last measured. */
   #diskBytes = 0;
   #reusableBytes = 0;
+  #measuredAtMs = -Infinity;
   #level: SpaceLevel = 'enough';
   #limitedBy: SpaceLimit = 'disk';
 
-  constructor(storage: Storage, trace: Trace, floorBytes: number) {
+  constructor({ storage, clock, trace }: Dependencies, floorBytes: number) {
     this.#storage = storage;
+    this.#clock = clock;
     this.#trace = trace;
     this.#floorBytes = floorBytes;
     this.#reserveBytes = Math.min(RESERVE_BYTES_MAX, floorBytes / 4);
@@ -55,16 +69,22 @@ export class FreeSpace {
     return this.#limitedBy;
   }
 
-  /** The level once `bufferedBytes` more are written. It asks the disk only if space is short. */
+  /** The level once `bufferedBytes` more are written. A recent measurement serves if space is enough. */
   level(bufferedBytes: number): SpaceLevel {
     const isEnough = this.#level === 'enough' && this.#levelAfter(bufferedBytes) === 'enough';
-    // A node that refuses all writes makes no commit, after which it would measure again.
-    if (!isEnough) this.measure(bufferedBytes);
+    const isRecent = this.#clock.monotonicMs() - this.#measuredAtMs < MEASUREMENT_AGE_MS_MAX.value;
+    if (isEnough && isRecent) return this.#level;
+    try {
+      this.measure(bufferedBytes);
+    } catch {
+      // The file is gone or the disk has failed. The next commit reports that, and ends the node.
+    }
     return this.#level;
   }
 
   /** Asks the disk, and tells the storage whether to save space. */
   measure(bufferedBytes: number): void {
+    this.#measuredAtMs = this.#clock.monotonicMs();
     const usage = this.#storage.usage();
     this.#diskBytes = usage.freeBytes;
     this.#limitedBy = usage.limitedBy ?? 'disk';
@@ -82,7 +102,8 @@ export class FreeSpace {
 
   #levelAfter(bufferedBytes: number): SpaceLevel {
     const diskBytes = this.#diskBytes - bufferedBytes;
-    if (diskBytes < this.#reserveBytes) return 'exhausted';
+    const isBlocked = this.#storage.waitsForSpace?.() === true;
+    if (isBlocked || diskBytes < this.#reserveBytes) return 'exhausted';
     const hasRoom =
       diskBytes >= RESERVES_FOR_PUTS * this.#reserveBytes &&
       diskBytes + this.#reusableBytes >= this.#floorBytes;

@@ -94,6 +94,12 @@ export type Written = 'logged' | 'placed';
  */
 export type Handed = 'kept' | 'lent';
 
+/**
+ * A `reply` answers a request that times out and is sent again. It is dropped if it would queue
+ * behind a commit that waits for disk space, since retries would fill the memory. A `step` always runs.
+ */
+export type DurableTask = 'reply' | 'step';
+
 /** What another store adds to a commit, and a function to call once that is durable. */
 export type CommitShare = { readonly ops: readonly StorageOp[]; readonly durable: () => void };
 
@@ -145,7 +151,7 @@ export class RecordStore {
       open: (key) => this.open(key, 'lent'),
     });
     this.audit = new Audit({ ...this.#looking, forest: this.forest });
-    this.#space = new FreeSpace(parts.storage, parts.trace, parts.limits.freeBytesMin);
+    this.#space = new FreeSpace(parts, parts.limits.freeBytesMin);
     this.#space.measure(0);
   }
 
@@ -190,6 +196,11 @@ export class RecordStore {
       return spaceRefusal(level, this.#space.limitedBy);
     if (this.#parts.storage.waitsForThread?.() === true) return NO_THREAD;
     return bytes >= this.#parts.limits.bufferedBytesMax ? DISK_BEHIND : undefined;
+  }
+
+  /** Whether a commit waits for disk space. Nothing becomes durable meanwhile, for any length of time. */
+  get waitsForSpace(): boolean {
+    return this.#parts.storage.waitsForSpace?.() === true;
   }
 
   /** At least this much can be written before puts are refused, as last measured. */
@@ -413,16 +424,16 @@ export class RecordStore {
   }
 
   /**
-   * Calls `task` once the record of `key` and its hints are durable, perhaps at once. `in-time`:
-   * the next regular flush is soon enough.
+   * Calls `task`, which is a reply, once the record of `key` and its hints are durable, perhaps at
+   * once. `in-time`: the next regular flush is soon enough.
    */
   whenDurable(key: Key, task: () => void, when: 'hurried' | 'in-time' = 'hurried'): void {
-    this.#whenSequenceDurable(this.#memtable.sequenceOf(key), task, when);
+    this.#whenSequenceDurable(this.#memtable.sequenceOf(key), task, when, 'reply');
   }
 
   /** Calls `task` once all present changes are durable. */
-  whenAllDurable(task: () => void): void {
-    this.#whenSequenceDurable(this.#memtable.lastSequence, task, 'hurried');
+  whenAllDurable(task: () => void, kind: DurableTask = 'step'): void {
+    this.#whenSequenceDurable(this.#memtable.lastSequence, task, 'hurried', kind);
   }
 
   /** Hashes of the records in some leaves of a partition (leaf-rows.ts). */
@@ -500,11 +511,17 @@ export class RecordStore {
     return new DueRows({ ...this.#looking, index: this.index, pruneAtLeast }, dues, partitions);
   }
 
-  #whenSequenceDurable(sequence: number, task: () => void, when: 'hurried' | 'in-time'): void {
+  #whenSequenceDurable(
+    sequence: number,
+    task: () => void,
+    when: 'hurried' | 'in-time',
+    kind: DurableTask,
+  ): void {
     if (sequence <= this.#memtable.durableSequence) {
       task();
       return;
     }
+    if (kind === 'reply' && this.waitsForSpace) return;
     const at = this.#waiting.findLastIndex((other) => other.sequence <= sequence);
     this.#waiting.splice(at + 1, 0, { sequence, task });
     if (when === 'in-time' || sequence <= this.#memtable.sealedSequence) return;
