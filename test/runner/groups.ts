@@ -149,6 +149,7 @@ const LONG: readonly string[] = [
   'sim/strong-actors',
   'sim/strong-stories',
   'sim/strong-transcripts',
+  'sim/survivor-stories',
   'sim/suspicion-stories',
   'sim/swarm',
   'sim/token-stories',

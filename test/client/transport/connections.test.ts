@@ -73,10 +73,31 @@ connections('leaves a node that is cut off from the others', async () => {
     answer(dialled[0], failed('QUORUM_NOT_MET'));
     assert.equal((await refused).code, 'QUORUM_NOT_MET');
   }
+  await clock.advance(0);
   const putting = store.put('cart', 'x');
-  await clock.advance(100);
   answer(dialled[1], APPLIED);
   await putting;
+  assert.equal(dialled[0]!.state, 'closed');
+});
+
+connections('keeps a node that answers with failures until another has welcomed', async () => {
+  const seeds = ['ws://a:1', 'ws://b:1', 'ws://c:1'];
+  const { client: store, dialled, clock, behaviour } = world(seeds, { retriesMax: 0 });
+  behaviour.set('ws://b:1', 'refuse').set('ws://c:1', 'refuse');
+  const refuse = async (): Promise<void> => {
+    const refused = errorOf(store.put('cart', 'x'));
+    await clock.advance(0);
+    answer(dialled[0], failed('QUORUM_NOT_MET'));
+    assert.equal((await refused).code, 'QUORUM_NOT_MET');
+    await clock.advance(100);
+  };
+  for (let i = 0; i < 50; i++) await refuse();
+  assert.equal(dialled[0]!.state, 'open');
+  assert.ok(dialled.length < 20, `${dialled.length} dials`);
+  behaviour.delete('ws://c:1');
+  await clock.advance(1000);
+  assert.deepEqual([dialled[0]!.state, dialled.at(-1)!.address], ['closed', 'ws://c:1']);
+  assert.equal(clock.pending, 0);
 });
 
 connections('asks every other node when its own and the next one are gone', async () => {
@@ -553,8 +574,8 @@ connections('leaves a node that fails one request after the other for another', 
     answer(dialled[0], failed('INTERNAL'));
     assert.equal((await reading).code, 'INTERNAL');
   }
+  await clock.advance(0);
   const reading = store.get('cart');
-  await clock.advance(100);
   assert.equal(dialled[1]!.address, 'ws://b:1');
   answer(dialled[1], value('x'));
   assert.equal((await reading).text(), 'x');
