@@ -190,6 +190,43 @@ stories('overlapping sets whose stamps are refused are written while more keep c
   }),
 );
 
+for (const writers of [1, 2]) {
+  stories(`new sets of a hot key do not wait for old retries, with ${writers} writing`, () =>
+    simulated(async ({ world, connect, after }) => {
+      const { client, link } = connect(0);
+      const { client: other } = connect(1);
+      const { send } = link;
+      link.send = (_, reply) =>
+        reply({
+          type: 'failed',
+          code: 'QUORUM_NOT_MET',
+          message: '',
+          details: { outcome: 'refused' },
+        });
+      const sets = [];
+      for (let n = 0; n < 100; n++) {
+        sets.push(client.set('k', 'during the outage').catch(() => undefined));
+        await after(20);
+      }
+      link.send = send;
+      if (writers === 2) {
+        await other.set('k', 'of another client');
+        await after(300);
+      }
+      let slowestMs = 0;
+      for (let n = 0; n < 100; n++) {
+        const fromMs = world.clock.nowMs;
+        const ended = () => (slowestMs = Math.max(slowestMs, world.clock.nowMs - fromMs));
+        sets.push(client.set('k', String(n)).then(ended));
+        await after(20);
+      }
+      await Promise.all(sets);
+      assert.ok(slowestMs < 100, `a set took ${slowestMs} ms`);
+      assert.deepEqual(await textsOf(client), ['99']);
+    }),
+  );
+}
+
 /** Sends a set that is overtaken, and delays and alters the answers to its copies. */
 const hedged = async ({ world, after }, { delaysMs, replies = [] }) => {
   const { handler } = world.hosts[0].node;

@@ -1,8 +1,13 @@
 /**
  * Overwrites keys by the typed SET. The client chooses the stamp of the string, so it can repeat the
  * request at any node (RULES T7).
+ *
+ * A set whose stamp is refused is *overtaken*, and may be sent again without one. The node dates that
+ * resend after all that it finds, so it would undo any later set that got there first. Therefore a set
+ * is resent only if all later ones have failed, and no new one begins until the resend has ended.
  */
 import type { Key } from '../../core/base/ids.ts';
+import { Line } from '../../core/collections/line.ts';
 import { setting, succeeded } from '../calls/commands.ts';
 import { checkSetOptions } from '../calls/option-checks.ts';
 import type { SetOptions } from '../calls/options.ts';
@@ -10,20 +15,21 @@ import type { Executor } from './executor.ts';
 import { sendCommands } from './operate.ts';
 import { isConflict } from './requests.ts';
 
-/** If a later set of the key by this client was applied, `replacedWith` gives the quorums of that one. */
-type OpenSet = { replacedWith?: Promise<string | undefined> };
 type Send = (kind: 'stamped' | 'write') => Promise<void>;
-type Waiting = (() => void)[];
+
+type OpenSet = {
+  readonly quorums: string;
+  /** The quorums of the later sets that were applied. */
+  readonly replacedWith: string[];
+  /** Makes an overtaken set check the later ones again. */
+  wake: (() => void) | undefined;
+  before: OpenSet | undefined;
+  after: OpenSet | undefined;
+};
 
 export class Setter {
   readonly #executor: Executor;
-  /** The last set of each key, while it is under way. */
-  readonly #open = new Map<Key, OpenSet>();
-  /**
-   * New sets of a key wait for one whose stamp was refused. Otherwise each of a steady stream would
-   * leave the write to the next, and none would be written.
-   */
-  readonly #waiting = new Map<Key, Waiting>();
+  readonly #keys = new Map<Key, KeySets>();
 
   constructor(executor: Executor) {
     this.#executor = executor;
@@ -33,46 +39,89 @@ export class Setter {
     checkSetOptions(options);
     const { ttlMs, w, dw, scope } = options;
     const operation = { key, commands: setting(value, ttlMs), stopsAtError: true };
-    return this.#executor.whole(
-      options,
-      (timed) =>
-        new Promise((resolve) => {
-          const send: Send = async (kind) =>
-            void succeeded(
-              (await sendCommands(this.#executor, operation, timed, kind)).results[0]!,
-            );
-          const begin = (): void => resolve(this.#begin(key, [w, dw, scope].join(), send));
-          const waiting = this.#waiting.get(key);
-          if (waiting) waiting.push(begin);
-          else begin();
-        }),
-    );
+    return this.#executor.whole(options, (timed) => {
+      const send: Send = async (kind) =>
+        void succeeded((await sendCommands(this.#executor, operation, timed, kind)).results[0]!);
+      let sets = this.#keys.get(key);
+      if (!sets) this.#keys.set(key, (sets = new KeySets(() => this.#keys.delete(key))));
+      return sets.add([w, dw, scope].join(), send);
+    });
+  }
+}
+
+/** The pending sets of one key. */
+class KeySets {
+  readonly #emptied: () => void;
+  /** The sets that have begun, in the order of their calls. */
+  readonly #open = new Line<OpenSet>();
+  /** How many of them are overtaken. */
+  #overtaken = 0;
+  /**
+   * While any set is overtaken, new ones are held back. Otherwise each of a steady stream could leave
+   * the write to the next, and none would be written.
+   */
+  #held: (() => void)[] | undefined;
+  /**
+   * Whether one new set may still begin, unless a resend starts first. Its success ends all overtaken
+   * sets, which could otherwise wait for seconds for a set that pauses between retries.
+   */
+  #mayProbe = false;
+
+  constructor(emptied: () => void) {
+    this.#emptied = emptied;
   }
 
-  #begin(key: Key, quorums: string, send: Send): Promise<void> {
-    const open: OpenSet = {};
-    const done = send('stamped').catch(async (error: unknown) => {
+  add(quorums: string, send: Send): Promise<void> {
+    const held = this.#mayProbe ? undefined : this.#held;
+    this.#mayProbe = false;
+    if (!held) return this.#run(quorums, send);
+    return new Promise((resolve) => held.push(() => resolve(this.#run(quorums, send))));
+  }
+
+  async #run(quorums: string, send: Send): Promise<void> {
+    const set: OpenSet = {
+      quorums,
+      replacedWith: [],
+      wake: undefined,
+      before: undefined,
+      after: undefined,
+    };
+    let isOvertaken = false;
+    this.#open.add(set);
+    try {
+      await send('stamped');
+      this.#replaceEarlier(set);
+    } catch (error) {
       if (!isConflict(error)) throw error;
-      const waiting: Waiting | undefined = this.#waiting.has(key) ? undefined : [];
-      if (waiting) this.#waiting.set(key, waiting);
-      try {
-        // The node dates this sending after all that it finds, so it would undo the next set.
-        const reached = await open.replacedWith;
-        if (reached === undefined) await send('write');
-        else if (reached !== quorums) throw error;
-      } finally {
-        if (waiting) this.#waiting.delete(key);
-        waiting?.forEach((begin) => begin());
-      }
-    });
-    const before = this.#open.get(key);
-    if (before) {
-      before.replacedWith = done.then(
-        () => quorums,
-        () => open.replacedWith,
-      );
+      isOvertaken = true;
+      if (this.#overtaken++ === 0) [this.#held, this.#mayProbe] = [[], true];
+      while (set.after && set.replacedWith.length === 0)
+        await new Promise<void>((resolve) => (set.wake = resolve));
+      if (set.replacedWith.includes(quorums)) return;
+      if (set.replacedWith.length > 0) throw error;
+      this.#mayProbe = false;
+      await send('write');
+      this.#replaceEarlier(set);
+    } finally {
+      this.#open.delete(set);
+      this.#open.last?.wake?.();
+      if (isOvertaken && --this.#overtaken === 0) this.#release();
+      if (this.#open.size === 0) this.#emptied();
     }
-    this.#open.set(key, open);
-    return done.finally(() => this.#open.get(key) === open && this.#open.delete(key));
+  }
+
+  /** Tells the earlier sets that this one was applied. */
+  #replaceEarlier({ quorums, before }: OpenSet): void {
+    // If a set knows of these quorums, so do all before it.
+    for (let set = before; set && !set.replacedWith.includes(quorums); set = set.before) {
+      set.replacedWith.push(quorums);
+      set.wake?.();
+    }
+  }
+
+  #release(): void {
+    this.#mayProbe = false;
+    for (const begin of this.#held!) begin();
+    this.#held = undefined;
   }
 }
