@@ -3,9 +3,10 @@
  * say: it reads first, replaces what it read (RULES A8), and is dated after that. Only writes of
  * different clients that overlap are ordered by their clocks.
  *
- * The writes of one client to one key take effect in the order of the calls. Those that are called
- * while others are under way wait for them, and then share one read. A put that another put
- * directly follows is not sent, and shares the outcome of that one.
+ * The writes of one client to one key take effect in the order of the calls, because only one is in
+ * flight at a time. Dates cannot order them: the delete of a typed key ignores dates (T6), and so
+ * does every write of a strong key. Writes that queue up meanwhile form batches. Only the last write
+ * of a batch is sent, and the others share its outcome.
  */
 import { peekContext } from '../core/record/context.ts';
 import type { CoterieError } from '../core/base/errors.ts';
@@ -43,7 +44,7 @@ export type OrderedWrite =
 type Waiting = {
   readonly write: OrderedWrite;
   readonly timed: Timed;
-  readonly resolve: (found: boolean | Promise<boolean>) => void;
+  readonly resolve: (found: boolean) => void;
   readonly reject: (error: unknown) => void;
 };
 
@@ -68,28 +69,13 @@ const isBadValue = (error: unknown): boolean => {
   return outcome === 'refused' && BAD_VALUE_CODES.includes(code!);
 };
 
-type QueuedPut = {
-  readonly send: () => Promise<unknown>;
-  readonly resolve: () => void;
-  readonly reject: (error: unknown) => void;
-};
-
 /**
- * Settles a run of consecutive puts by sending the last one whose value is accepted. If a delete
- * follows the run, a put sent late could undo it, so the remaining puts share its outcome instead.
+ * Removes the next batch from `queue`. It ends at the last delete, which a later put cannot stand in
+ * for, since only a delete removes a counter or a collection.
  */
-const sendLast = async (
-  run: QueuedPut[],
-  nextDelete: () => Promise<unknown> | undefined,
-): Promise<void> => {
-  for (let isLate = false; run.length > 0; isLate = true) {
-    try {
-      await ((isLate && nextDelete()) || run.at(-1)!.send());
-      for (const { resolve } of run.splice(0)) resolve();
-    } catch (error) {
-      for (const { reject } of run.splice(isBadValue(error) ? -1 : 0)) reject(error);
-    }
-  }
+const takeBatch = (queue: Waiting[]): Waiting[] => {
+  const lastDelete = queue.map(({ write }) => write.type !== 'put').lastIndexOf(true);
+  return queue.splice(0, lastDelete < 0 ? queue.length : lastDelete + 1);
 };
 
 const byClient = new WeakMap<Client, OrderedWrites>();
@@ -133,13 +119,20 @@ export class OrderedWrites {
 
   async #drain(key: Key, queue: Waiting[]): Promise<void> {
     this.#queues.set(key, queue);
+    let earliestMs = 0;
     while (queue.length > 0) {
-      const batch = queue.splice(0);
+      const batch = takeBatch(queue);
       try {
         const options = { ...batch.at(-1)!.timed, ...READ_NEWEST, typed: true };
         const read = await this.#reader.readFirst(key, options);
-        if (read.version === undefined) await this.#writeAfter(read, key, batch);
-        else await this.#writeStrong(read, key, batch);
+        // A read can miss the previous batch, for example with R = 1.
+        earliestMs = Math.max(earliestMs, lastWriteMs(read, this.#writer.nowMs())) + 1;
+        await this.#writeLast(key, batch, read, earliestMs);
+        let isFound = read.state === 'found';
+        for (const { write, resolve } of batch) {
+          resolve(isFound);
+          isFound = write.type === 'put';
+        }
       } catch (error) {
         if (isConflict(error)) queue.unshift(...batch);
         else for (const { reject } of batch) reject(error);
@@ -148,60 +141,31 @@ export class OrderedWrites {
     this.#queues.delete(key);
   }
 
-  /**
-   * A strong key takes writes as they arrive, whatever their dates. So only the last is sent, and
-   * all take effect at that moment.
-   */
-  async #writeStrong(read: Values, key: Key, batch: Waiting[]): Promise<void> {
-    // Its result depends on the read: of two that delete one value, only one has found it.
-    const context = batch[0]!.write.type === 'delete-if-found' ? read.context : undefined;
-    let isFound = read.state === 'found';
+  /** Sends the last write of `batch` whose value is accepted. Rejects and removes those after it. */
+  async #writeLast(key: Key, batch: Waiting[], read: Values, earliestMs: number): Promise<void> {
+    const isStrong = read.version !== undefined;
+    const isConditional = ({ write }: Waiting): boolean => write.type === 'delete-if-found';
     while (batch.length > 0) {
       const { write, timed } = batch.at(-1)!;
+      const nowMs = this.#writer.nowMs();
+      // Unless the clock is behind, the writer picks the date: it can correct one that is refused.
+      const writtenAtMs = !isStrong && earliestMs > nowMs ? earliestMs : undefined;
+      // On a strong key a context is a condition: of two that delete one value, only one finds it.
+      const options = isStrong
+        ? { ...timed, context: isConditional(batch[0]!) ? read.context : undefined }
+        : { ...timed, context: read.context, lastWriteWins: true, writtenAtMs };
       try {
         if (write.type === 'put') {
-          const value = bytesToSend(write.valueAt(this.#writer.nowMs()));
-          await this.#writer.write(key, value, { ...timed, context, ttlMs: write.ttlMs });
-        } else if (isFound) await this.#writer.write(key, 'tombstone', { ...timed, context });
-        break;
+          const value = bytesToSend(write.valueAt(writtenAtMs ?? nowMs));
+          await this.#writer.write(key, value, { ttlMs: write.ttlMs, ...options });
+        } else if (read.state === 'found' || !(isStrong || batch.every(isConditional))) {
+          await this.#writer.write(key, 'tombstone', options);
+        }
+        return;
       } catch (error) {
         if (!isBadValue(error)) throw error;
         batch.pop()!.reject(error);
       }
     }
-    for (const each of batch) {
-      each.resolve(isFound);
-      isFound = each.write.type === 'put';
-    }
-  }
-
-  async #writeAfter(read: Values, key: Key, batch: readonly Waiting[]): Promise<void> {
-    const nowMs = this.#writer.nowMs();
-    const firstMs = lastWriteMs(read, nowMs) + 1;
-    let isFound = read.state === 'found';
-    const run: QueuedPut[] = [];
-    const results: Promise<boolean>[] = batch.map(async ({ write, timed }, index) => {
-      const wasFound = isFound;
-      isFound = write.type === 'put';
-      // Unless the clock is behind, the writer picks the date: it can correct one that is refused.
-      const writtenAtMs = firstMs > nowMs ? firstMs + index : undefined;
-      const options = { ...timed, lastWriteWins: true, context: read.context, writtenAtMs };
-      if (write.type === 'put') {
-        const send = async (): Promise<unknown> => {
-          const value = bytesToSend(write.valueAt(writtenAtMs ?? nowMs));
-          return this.#writer.write(key, value, { ttlMs: write.ttlMs, ...options });
-        };
-        await new Promise<void>((resolve, reject) => {
-          run.push({ send, resolve, reject });
-          if (batch[index + 1]?.write.type !== 'put')
-            void sendLast(run.splice(0), () => results[index + 1]);
-        });
-      } else if (wasFound || write.type === 'delete') {
-        await this.#writer.write(key, 'tombstone', options);
-      }
-      return wasFound;
-    });
-    batch.forEach(({ resolve }, index) => resolve(results[index]!));
-    await Promise.allSettled(results);
   }
 }

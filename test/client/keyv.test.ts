@@ -52,14 +52,14 @@ const sentBy = (puts) => puts.map((put) => Buffer.from(put.value).toString());
 const codesOf = async (calls) =>
   (await Promise.allSettled(calls)).map(({ reason }) => reason?.code);
 
-keyv('a queued put that another put follows is not sent, and every delete is', () =>
+keyv('of the queued writes, only the last delete and the last put after it are sent', () =>
   simulated(async ({ connect }) => {
     const { client, puts } = connect(0);
     const store = new KeyvCoterie(client);
     await Promise.all(
-      [...'abc-de'].map((it) => (it === '-' ? store.delete('k') : store.set('k', it))),
+      [...'ab-c-de'].map((it) => (it === '-' ? store.delete('k') : store.set('k', it))),
     );
-    assert.deepEqual(sentBy(puts), ['a', 'c', 'tombstone', 'e']);
+    assert.deepEqual(sentBy(puts), ['a', 'tombstone', 'e']);
     assert.equal(await store.get('k'), 'e');
   }),
 );
@@ -107,7 +107,7 @@ keyv('a skipped put does not come back after a later delete', () =>
       await client[key](key, 'old');
       const sets = [large, 'skipped', large].map((it) => store.set(key, it));
       const codes = await codesOf([...sets, store.delete(key)]);
-      assert.deepEqual(codes, ['VALUE_TOO_LARGE', undefined, 'VALUE_TOO_LARGE', undefined]);
+      assert.deepEqual(codes, ['VALUE_TOO_LARGE', undefined, undefined, undefined]);
       assert.deepEqual([await store.get(key), (await client.get(key)).values], [undefined, []]);
     }
   }),

@@ -23,6 +23,7 @@ const LONG: readonly string[] = [
   'client/api/lease',
   'client/api/pairs',
   'client/api/strong-keys',
+  'client/ordered-writes',
   'contract/lmdb-full-disk',
   'contributing',
   'core/datatypes/segments/segmented-map',
