@@ -1,6 +1,7 @@
 /** Watches at simulated nodes (RULES W): what they tell, and when they end. */
 import * as assert from 'node:assert/strict';
 import { keyOfText } from '../../src/core/base/ids.ts';
+import { withKnobs } from '../../src/core/base/knobs.ts';
 import { rowKey } from '../../src/core/base/row-keys.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
@@ -19,7 +20,7 @@ const limits = (watches) => ({ watches: { ...DEFAULT_CONFIG.watches, ...watches 
 /** A key is `'k'`, and a row of the room is `['a']`. */
 const setUp = (options = {}) => {
   const made = clusterOf({ seed: 1, nodes: 3, ...options });
-  const { world, ask, put } = made;
+  const { world, ask, put, putOf } = made;
   const contexts = new Map();
   /** Replaces what this function wrote last; null deletes. */
   const write = (at, name, text, change = {}) => {
@@ -68,7 +69,7 @@ const setUp = (options = {}) => {
   };
   const report = (at) => world.hosts[at].node.status().watches;
   const pass = (ms) => world.clock.advance(ms);
-  return { world, ask, write, watch, watchRoom, ownersOf, strangerTo, cut, report, pass };
+  return { world, ask, putOf, write, watch, watchRoom, ownersOf, strangerTo, cut, report, pass };
 };
 
 stories('tells the present state, each newer one, and a delete, at an owner or elsewhere', () => {
@@ -119,6 +120,32 @@ stories('hears from another owner of a write that does not reach its anchor', ()
   pass(600);
   assert.deepEqual(watcher.seen, ['-', 'one']);
 });
+
+/** Writes `count` watched keys behind a broken link, and returns a count of the watchers that know. */
+const lagBehind = (count) => {
+  const { world, watch, cut, pass, putOf } = setUp({ config: { exchangeIntervalMs: 3_600_000 } });
+  const names = Array.from({ length: count }, (_, at) => `k${at}`);
+  const watchers = names.map((name) => watch(2, name));
+  cut(0, 2);
+  pass(3000);
+  for (const name of names)
+    world.ask(world.hosts[0], putOf(0, 'one', { key: keyOf(name) }), () => undefined);
+  return (afterMs) => {
+    pass(afterMs);
+    return watchers.filter(({ seen }) => seen.at(-1) === 'one').length;
+  };
+};
+
+stories('repairs the keys that its anchor lacks 16 at a time, until none is left', () => {
+  const freshAfter = lagBehind(100);
+  assert.deepEqual([freshAfter(500), freshAfter(1200)], [16, 100]);
+});
+
+stories('leaves the lagging keys beyond its backlog to hints and anti-entropy', () =>
+  withKnobs({ 'watch.repairs': 1, 'watch.repairBacklog': 3 }, () =>
+    assert.equal(lagBehind(10)(3000), 4),
+  ),
+);
 
 stories('ends when its node is cut off, goes on degraded, and ends again after the cut', () => {
   const { world, write, watchRoom, cut, pass } = setUp();

@@ -23,11 +23,14 @@ type Reports = Map<Key, Map<NodeId, bigint>>;
 /** In each period of `patienceMs`: the keys that are compared, and those that are repaired. */
 const KEYS_MAX = knob('watch.comparedKeys', 1024, [1, 3]);
 const REPAIRS_MAX = knob('watch.repairs', 16, [1]);
+/** The lagging keys that may wait for a later period. */
+const BACKLOG_MAX = knob('watch.repairBacklog', 1024, [1, 3]);
 
 export class LagRepair {
   readonly #dependencies: LagRepairDependencies;
-  /** Keys first heard of in this period, and in the one before. */
+  /** Keys first heard of in this period. */
   #recent: Reports = new Map();
+  /** Keys to compare when this period ends, oldest first. */
   #due: Reports = new Map();
   #timer: Timer | undefined;
 
@@ -56,16 +59,16 @@ export class LagRepair {
 
   #compare(): void {
     const { config, router, stalls, anchorsOf } = this.#dependencies;
-    const due = [...this.#due];
-    this.#due = this.#recent;
-    this.#recent = new Map();
-    this.#timer = this.#due.size > 0 ? this.#later() : undefined;
-    const lagging = due.filter(([key, hashes]) =>
+    const lagging = [...this.#due].filter(([key, hashes]) =>
       [...anchorsOf(key)].some((anchor) =>
         [...hashes.values()].some((hash) => hash !== hashes.get(anchor)),
       ),
     );
-    for (const [key] of lagging.slice(0, REPAIRS_MAX.value)) {
+    const repaired = lagging.splice(0, REPAIRS_MAX.value);
+    this.#due = new Map([...lagging.slice(0, BACKLOG_MAX.value), ...this.#recent]);
+    this.#recent = new Map();
+    this.#timer = this.#due.size > 0 ? this.#later() : undefined;
+    for (const [key] of repaired) {
       router.repair(key, new Deadline(stalls, config.requestTimeoutMs), () => undefined);
     }
   }
