@@ -770,6 +770,13 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     story: ['test/client/api/near-cache', 'before an own write'],
   },
   {
+    name: 'a near cache that keeps a late watch from before a write (W7)',
+    changes: [
+      ['src/client/api/cache-reader', 'delete(key); this.#fills.delete(key);', 'delete(key);'],
+    ],
+    story: ['test/client/api/near-cache', 'outlives its caller'],
+  },
+  {
     name: 'a partitioned node that keeps its Redis clients (D7)',
     changes: [['src/redis/port-failover', 'this.#look(0);', '']],
     story: ['test/sim/sentinel-stories', 'each network partition'],

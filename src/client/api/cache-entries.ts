@@ -70,6 +70,10 @@ export class CacheEntries {
     return this.#bytes;
   }
 
+  has(key: Key): boolean {
+    return this.#byKey.has(key);
+  }
+
   fits(key: Key, read: Values): boolean {
     return sizeOf(key, read) <= this.#bytesMax;
   }

@@ -35,6 +35,10 @@ export type NearCacheStats = {
 type Miss = ((read: Values | undefined) => void)[];
 
 const REQUESTS_MAX = knob('cache.requestsInFlight', 128, [1, 3]);
+/** A watch has this long to open, however soon its caller needs an answer. */
+const OPEN_MS = 5000;
+/** No watch is opened while so many are overdue, since they count towards the connection's limit. */
+const OVERDUE_MAX = knob('cache.overdueWatches', 32, [1]);
 /** No watch is opened for this long after a transient failure, or after any other. */
 const SHORT_BACKOFF_MS = knob('cache.shortBackoffMs', 1000, [10]);
 const LONG_BACKOFF_MS = knob('cache.longBackoffMs', 30_000, [500]);
@@ -48,10 +52,14 @@ export class CacheReader implements CacheListener {
   readonly #admission: CacheAdmission;
   readonly #slots: RequestSlots;
   readonly #pauses: PauseDetector;
-  /** A miss that is removed from here still answers its callers, but fills no entry. */
+  /** A miss that is removed from here still answers its callers, but opens no watch. */
   readonly #misses = new Map<Key, Miss>();
+  /** The misses whose watches are opening. One that is removed from here fills no entry. */
+  readonly #fills = new Map<Key, Miss>();
   readonly #counts = { hits: 0, misses: 0, evictions: 0 };
   #opening = 0;
+  /** The opening watches whose callers have turned to a get. */
+  #overdue = 0;
 
   constructor({ executor, reader, caching }: Internals, keysMax: number, bytesMax: number) {
     this.#executor = executor;
@@ -67,7 +75,7 @@ export class CacheReader implements CacheListener {
     this.#pauses = new PauseDetector(
       executor.clock,
       () => this.clear(),
-      () => executor.acceptsCalls && this.#entries.size + this.#misses.size > 0,
+      () => executor.acceptsCalls && this.#entries.size + this.#misses.size + this.#fills.size > 0,
     );
   }
 
@@ -97,12 +105,14 @@ export class CacheReader implements CacheListener {
   invalidate(key: Key): void {
     this.#entries.delete(key);
     this.#misses.delete(key);
+    this.#fills.delete(key);
     this.#admission.forget(key);
   }
 
   clear(): void {
     this.#entries.clear();
     this.#misses.clear();
+    this.#fills.clear();
     this.#pauses.stop();
   }
 
@@ -143,11 +153,9 @@ export class CacheReader implements CacheListener {
     await this.#slots.take(timed);
     let read: Values | undefined;
     try {
-      const mayOpen = this.#opening < this.#keysMax;
-      if (mayOpen && this.#admission.admits(key)) read = await this.#fill(key, miss, timed);
-      if (read) return read;
-      read = await this.#get(key, timed);
-      if (this.#mayKeep(key, miss, read)) this.#admission.nominate(key);
+      read = await (this.#mayOpen(key, miss)
+        ? this.#watchOrGet(key, miss, timed)
+        : this.#getAndNominate(key, miss, timed));
       return read;
     } finally {
       this.#slots.release();
@@ -166,34 +174,63 @@ export class CacheReader implements CacheListener {
     return shared ?? this.#getAlone(key, timed);
   }
 
-  #mayKeep(key: Key, miss: Miss, read: Values): boolean {
+  #mayOpen(key: Key, miss: Miss): boolean {
+    const hasCapacity = this.#opening < this.#keysMax && this.#overdue < OVERDUE_MAX.value;
+    const isWatched = this.#fills.has(key) || this.#entries.has(key);
     const isCurrent = this.#misses.get(key) === miss;
+    return hasCapacity && isCurrent && !isWatched && this.#admission.admits(key);
+  }
+
+  #mayKeep(key: Key, read: Values, isCurrent: boolean): boolean {
     return isCurrent && !read.degraded && this.#entries.fits(key, read);
   }
 
-  /** Opens a watch and returns its first state. It leaves half of the time for a get. */
-  async #fill(key: Key, miss: Miss, timed: Timed): Promise<Values | undefined> {
+  async #getAndNominate(key: Key, miss: Miss, timed: Timed): Promise<Values> {
+    const read = await this.#get(key, timed);
+    if (this.#mayKeep(key, read, this.#misses.get(key) === miss)) this.#admission.nominate(key);
+    return read;
+  }
+
+  /** Waits half of the caller's time for a new watch, and then for that watch or a get. */
+  async #watchOrGet(key: Key, miss: Miss, timed: Timed): Promise<Values> {
+    const { clock } = this.#executor;
+    const filled = this.#fill(key, miss);
+    const first = await waitFor<Values>(clock, withHalfTheTime(clock, timed), (answer) => {
+      filled.then(answer, () => answer());
+    });
+    if (first) return first;
+    this.#overdue += 1;
+    const late = filled.finally(() => (this.#overdue -= 1));
+    const got = this.#getAndNominate(key, miss, timed);
+    return Promise.race([got, late.then((read) => read ?? got)]);
+  }
+
+  /** Opens a watch and returns its first state. */
+  async #fill(key: Key, miss: Miss): Promise<Values | undefined> {
     const { clock, caches } = this.#executor;
     const { releases } = caches;
-    const half = withHalfTheTime(clock, timed);
+    const timed = { deadlineMs: clock.monotonicMs() + OPEN_MS };
     this.#admission.forget(key);
+    this.#fills.set(key, miss);
     this.#opening += 1;
     this.#entries.evict(this.#keysMax - this.#opening);
     try {
-      const reply = await this.#executor.run(watchRequestOf(key, {}), half, { tries: 'one' });
+      const reply = await this.#executor.run(watchRequestOf(key, {}), timed, { tries: 'one' });
       const first = expected(reply, 'changes');
       const read = this.#mayCache(key) ? readOf(key, first) : undefined;
-      if (read && this.#mayKeep(key, miss, read)) this.#entries.add(key, read, first.watch!);
+      const isCurrent = this.#fills.get(key) === miss;
+      if (read && this.#mayKeep(key, read, isCurrent)) this.#entries.add(key, read, first.watch!);
       else first.watch!.cancel();
       return read && copyOf(key, read);
     } catch (error) {
-      if (!(error instanceof CoterieError) || error.code === 'CANCELLED') throw error;
+      if (!(error instanceof CoterieError)) throw error;
       if (error.code === 'TOO_MANY_WATCHES') caches.releaseWatches(releases);
       const isTransient = mayPass(error) && !('feature' in error.details);
       this.#admission.suspend((isTransient ? SHORT_BACKOFF_MS : LONG_BACKOFF_MS).value);
       return undefined;
     } finally {
       this.#opening -= 1;
+      if (this.#fills.get(key) === miss) this.#fills.delete(key);
     }
   }
 }

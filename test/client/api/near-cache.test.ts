@@ -233,6 +233,72 @@ story('a burst of misses queues in the cache', async ({ cache, sent, world, afte
   await pages;
 });
 
+/** Delays the answers to the requests of `type`. */
+const delayAnswers = ({ link, after }, type, ms) => {
+  const { send } = link;
+  link.send = (request, reply) =>
+    send(request, request.type === type ? (it) => after(ms).then(() => reply(it)) : reply);
+};
+const HASTY = { timeoutMs: 300 };
+
+story('a watch that is too slow for its caller fills the cache all the same', async (cluster) => {
+  const { cache, after, connect } = cluster;
+  const hasty = connect(1, 0, HASTY);
+  for (const [each, link, options] of [
+    [cache, cluster.link, HASTY],
+    [hasty.client.nearCache(), hasty.link, {}],
+  ]) {
+    delayAnswers({ link, after }, 'watch', 1000);
+    for (const key of keysOf(5)) for (let read = 0; read < 3; read++) await each.get(key, options);
+    await after(1100);
+    assert.equal(each.stats().keys, 5);
+  }
+  assert.equal(cluster.sent.filter((type) => type === 'watch').length, 5);
+  await hasty.client.close();
+});
+
+story('a late watch answers its caller if the get is later still', async (cluster) => {
+  const { db, cache } = cluster;
+  await db.set('k', 'v');
+  for (const type of ['get', 'watch']) delayAnswers(cluster, type, 200);
+  for (let read = 0; read < 3; read++) assert.equal(await textOf(cache, 'k', HASTY), 'v');
+  assert.equal(cache.stats().hits, 1);
+});
+
+story('a watch that outlives its caller is dropped as a miss would be', async (cluster) => {
+  const { db, cache, clock, after, world } = cluster;
+  delayAnswers(cluster, 'watch', 1000);
+  const events = {
+    write: () => db.set('write', 'mine'),
+    pause: () => after(300).then(() => clock.pause(3000)),
+    close: () => cache.close(),
+  };
+  for (const [key, happen] of Object.entries(events)) {
+    for (let read = 0; read < 2; read++) await cache.get(key, HASTY);
+    assert.equal(world.hosts[0].node.status().watches.open, 1, key);
+    await happen();
+    await after(3500);
+    assert.deepEqual([cache.stats().keys, world.hosts[0].node.status().watches.open], [0, 0], key);
+  }
+});
+
+story('unanswered watches are few, and their timeout suspends filling', async (cluster) => {
+  const { cache, link, after } = cluster;
+  const { send } = link;
+  let watches = 0;
+  link.send = (request, reply) => (request.type === 'watch' ? watches++ : send(request, reply));
+  await cache.getAll(keysOf(50));
+  for (const key of keysOf(50)) await cache.get(key, { timeoutMs: 100 });
+  assert.equal(watches, 32);
+  link.send = send;
+  await after(3500);
+  await warm(cache, 'k');
+  assert.equal(cache.stats().keys, 0);
+  await after(3000);
+  await warm(cache, 'k');
+  assert.equal(cache.stats().keys, 1);
+});
+
 story('a node without watches is read with get', async ({ cache, link }) => {
   const { send } = link;
   let refused = 0;
