@@ -6,6 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { INTERNALS } from '../../src/client/api/internals.ts';
+import { json } from '../../src/client/datatypes/codecs.ts';
 import { startNode as startPlainNode } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
 import { connect, startCluster, startNode } from '../nodes.ts';
@@ -26,13 +27,13 @@ const readAll = async (items) => {
   return all;
 };
 
-/** Counts the awaited calls until the event loop runs, up to 5,000. */
-const callsInOneTurn = async (call) => {
+/** Counts the awaited calls until the event loop runs, up to `callsMax`. */
+const callsInOneTurn = async (call, callsMax = 5000) => {
   await nextTurn();
   const turn = { isOver: false };
   setImmediate(() => (turn.isOver = true));
   let calls = 0;
-  for (; !turn.isOver && calls < 5000; calls++) await call(calls).catch(() => undefined);
+  for (; !turn.isOver && calls < callsMax; calls++) await call(calls).catch(() => undefined);
   return calls;
 };
 
@@ -63,6 +64,55 @@ test('a loop of awaited calls yields to the event loop, also after a stop', asyn
   assert.equal(await callsInOneTurn((at) => (at === 0 ? manyKeys() : nextTurn())), 1);
   await node.stop();
   assert.ok((await callsInOneTurn(() => db.get('k'))) < 5000);
+});
+
+test('every kind of call yields in a loop, whether it succeeds or fails', async () => {
+  await using node = await startNode();
+  const db = node.client();
+  const cache = db.nearCache();
+  const [quick, signal] = [{ dw: 0 }, AbortSignal.abort()];
+  await Promise.all([db.put('k', 'v'), db.put(['g', 'a'], 'v'), db.setOf('set').add('a')]);
+  const first = async (items) => {
+    for await (const item of items) return item;
+  };
+  const starving = [];
+  for (const call of [
+    () => db.getAll(['k']),
+    () => db.getAll(['k', 'other']),
+    () => db.getAll(['k', 'set']),
+    () => db.getAll(['k'], { signal }),
+    () => first(db.getMany(['k', 'set'])),
+    () => readAll(db.getMany(['k'])),
+    () => db.as(json()).getAll(['other']),
+    (at) => readAll(db.putMany([{ key: `many${at}`, value: 'v' }], quick)),
+    () => readAll(db.putMany([{ key: 'set', value: 'v' }], quick)),
+    () => db.set('s', 'v', quick),
+    () => db.setMany([['s', 'v']], quick),
+    () => db.setIfAbsent('k', 'v', quick),
+    () => db.modify('m', () => 'v', quick),
+    () => db.update('u', () => 'v', quick),
+    () => db.delete('none', quick),
+    () => db.expire('none', 1000),
+    () => db.increment('n', 1, quick),
+    () => db.setOf('set').has('a'),
+    () => readAll(db.range('g')),
+    () => db.deleteRange('empty'),
+    () => first(db.scan()),
+    () => first(db.watch('k')),
+    () => first(db.watchGroup('g')),
+    () => db.publish('channel', 'v'),
+    () => db.subscribe('channel').then((messages) => messages.return()),
+    () => db.repair('k'),
+    () => db.status(),
+    () => first(db.statuses()),
+    () => cache.getAll(['k', 'other']),
+    () => cache.get('set'),
+  ]) {
+    // Ten calls use up the time of a turn.
+    if ((await callsInOneTurn((at) => call(at).finally(() => block(1)), 50)) > 25)
+      starving.push(String(call));
+  }
+  assert.deepEqual(starving, []);
 });
 
 test('a lone call does not wait, and a spent turn yields even if time stands still', async () => {

@@ -196,7 +196,7 @@ export class Executor {
     const leave = this.#gate?.enter(options);
     this.#underWay += 1;
     try {
-      return await (refusal ? this.#paced(Promise.reject(refusal)) : task());
+      return await (refusal ? this.paced(Promise.reject(refusal)) : task());
     } catch (error) {
       throw withCallerStack(error);
     } finally {
@@ -244,10 +244,11 @@ export class Executor {
       answer.then(invalidate, invalidate);
     }
     if (more.key ?? more.part) this.keyRequests.add(answer);
-    return this.#paced(answer);
+    return this.paced(answer);
   }
 
-  #paced<T>(result: Promise<T>): Promise<T> {
+  /** In the process of a node, makes `result` wait for the next turn if this one is used up (A19). */
+  paced<T>(result: Promise<T>): Promise<T> {
     return this.#pacer?.paced(result) ?? result;
   }
 

@@ -142,7 +142,8 @@ export const runMany = <One extends GotOne | PutOne>(
       ready[said] = undefined;
       if (one.error !== undefined && !(one.error instanceof CoterieError)) throw one.error;
       withCallerStack(one.error);
-      yield one as One | Failed;
+      // A part arrives before the answer to its batch, for which the caller does not wait.
+      yield executor.paced(Promise.resolve(one as One | Failed));
     }
   })();
 };
