@@ -17,6 +17,7 @@ export const RELEASES = [
   'd36b020d',
   'bc2ebc67',
   '4c79d143',
+  '24e217a7',
 ];
 
 export const releasesFrom = (first) => RELEASES.slice(RELEASES.indexOf(first));
