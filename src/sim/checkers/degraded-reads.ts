@@ -1,6 +1,7 @@
 /** Judges the answers to gets by the frames that reached their coordinator (RULES A13). */
 import { showKey } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
+import type { Node } from '../../node/node.ts';
 import type { GetRequest, HandledReply } from '../../wire/client-messages.ts';
 import { decodePeerFrame } from '../../wire/peer-codec.ts';
 import type { SimEvent } from '../world/events.ts';
@@ -10,8 +11,11 @@ import type { Host } from '../world/world.ts';
 type OpenGet = {
   readonly request: GetRequest;
   readonly askedMs: number;
-  /** Its R: the cluster's, unless the key has fewer owners. */
-  readonly r: number;
+  /**
+   * Its R: the cluster's, unless the key has fewer owners (C2). A get may wait before its read
+   * begins, so this follows the fewest owners that the coordinator has seen since the get arrived.
+   */
+  r: number;
   /** Nodes that have answered as owners since, to this get or any other of its coordinator. */
   readonly owners: Set<NodeId>;
 };
@@ -20,6 +24,7 @@ export class DegradedReads {
   readonly #defaultR: number;
   /** By coordinator, the gets that may degrade and have no answer yet. */
   readonly #open = new Map<NodeId, OpenGet[]>();
+  readonly #followed = new WeakSet<Node>();
 
   constructor(defaultR: number) {
     this.#defaultR = defaultR;
@@ -33,6 +38,7 @@ export class DegradedReads {
       const owners = new Set(all.filter((node) => node === host.id));
       const get = { request, askedMs: nowMs, r: Math.min(this.#defaultR, all.length), owners };
       this.#open.set(host.id, [...(this.#open.get(host.id) ?? []), get]);
+      this.#followRing(host);
     } else if (event.type === 'frame') {
       const gets = this.#open.get(event.to) ?? [];
       if (gets.length === 0 || !hasOwnerAnswer(event.frame)) return;
@@ -42,6 +48,16 @@ export class DegradedReads {
     } else if (event.type === 'answered' && event.request.type === 'get') {
       this.#answered(event.host, event.request, event.reply, nowMs);
     }
+  }
+
+  #followRing({ id, node }: Host): void {
+    if (node === undefined || this.#followed.has(node)) return;
+    this.#followed.add(node);
+    const ringChanged = (): void => {
+      for (const get of this.#open.get(id) ?? [])
+        get.r = Math.min(get.r, node.ringView.ownersOf(get.request.key).length);
+    };
+    node.extend({ on: { ringChanged } });
   }
 
   #answered(host: Host, request: GetRequest, reply: HandledReply, nowMs: number): void {
