@@ -11,8 +11,11 @@ import type { Callback, Test } from 'uvu';
 
 type Context = Record<string, unknown>;
 
-// Otherwise an array that may have 60 elements never has more than 10.
-fc.configureGlobal({ defaultSizeToMaxWhenMaxSpecified: true });
+fc.configureGlobal({
+  // Otherwise an array that may have 60 elements never has more than 10.
+  defaultSizeToMaxWhenMaxSpecified: true,
+  seed: Number(process.env['TEST_PROPERTY_SEED'] ?? 1),
+});
 
 /** Only the tests whose name contains this are run. */
 const ONLY = process.env['TEST_ONLY'] ?? '';

@@ -5,7 +5,7 @@ import { RequestParser } from '../../src/redis/resp/request-parser.ts';
 import { suite } from '../suite.ts';
 
 const parser = suite('the parser of Redis commands');
-const RUNS = { seed: 6379, numRuns: 3000 };
+const RUNS = { numRuns: 3000 };
 const LIMITS = { wordsMax: 5, bytesMax: 60, skipsLarge: true };
 
 const word = fc.string({ unit: fc.constantFrom(...'a0*$-\r\n "\\\0\xff'), maxLength: 24 });

@@ -4,6 +4,7 @@
  * totals, which `.ci/run` reads.
  */
 import { spawnSync } from 'node:child_process';
+import { randomInt } from 'node:crypto';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join, resolve, sep } from 'node:path';
@@ -13,7 +14,7 @@ import { GROUPS, groupOf, inStartingOrder, isStory, needsFullBuild } from './gro
 import { settingsFor } from './node-settings.ts';
 import { runFiles } from './run-file.ts';
 import type { FileResult, TestFile } from './run-file.ts';
-import { FULL_ONLY, IS_GATE } from './tiers.ts';
+import { FULL_ONLY, IS_FULL_RUN, IS_GATE } from './tiers.ts';
 import { timesOf } from './times.ts';
 
 const SUFFIX = '.test.js';
@@ -80,6 +81,14 @@ if (process.env['TEST_RUN_DIR'] === undefined) {
   process.on('exit', () => rmSync(runDir, { recursive: true, force: true }));
 }
 
+// The runner draws the seed, so that it can also report it for a file that hangs or dies.
+if (IS_FULL_RUN) process.env['TEST_PROPERTY_SEED'] ??= String(randomInt(2 ** 31));
+const propertySeed = process.env['TEST_PROPERTY_SEED'];
+const replayOf = (name: string): string =>
+  propertySeed === undefined
+    ? ''
+    : `Replay: TEST_PROPERTY_SEED=${propertySeed} npm test -- --group ${groupOf(name)} ${name}.test\n`;
+
 const secondsSince = (startMs: number): string => ((performance.now() - startMs) / 1000).toFixed(1);
 const results = new Map<string, FileResult>();
 const seconds = new Map<string, number>();
@@ -143,7 +152,8 @@ if (names.length > 1) console.log(`\n${timesOf(seconds)}`);
 const skips = [...results.values()].flatMap(({ output }) => output.match(/^SKIP .*/gm) ?? []);
 if (skips.length > 0) console.log(`\n${skips.join('\n')}`);
 for (const [name, { problem, output }] of results) {
-  if (problem !== undefined) console.log(`\n-- ${name}: ${problem}\n${output.trimEnd()}`);
+  if (problem === undefined) continue;
+  console.log(`\n-- ${name}: ${problem}\n${replayOf(name)}${output.trimEnd()}`);
 }
 const sum = (field: 'passed' | 'failed' | 'skipped'): number =>
   [...results.values()].reduce((total, result) => total + result[field], 0);

@@ -13,7 +13,9 @@ const MAIN = fileURLToPath(new URL('main.js', import.meta.url));
 const PASSES = "test('one', () => {}); test('two', () => {});";
 
 /** Runs the runner on test files with these bodies. */
-const run = (bodies, ...args) => {
+const run = (bodies, ...args) => runWith({}, bodies, ...args);
+
+const runWith = (variables, bodies, ...args) => {
   const dir = mkdtempSync(join(tmpdir(), 'coterie-runner-'));
   try {
     writeFileSync(join(dir, 'package.json'), '{ "type": "module" }');
@@ -25,7 +27,13 @@ const run = (bodies, ...args) => {
         `import { test } from '${import.meta.resolve('uvu')}';${body}test.run();`,
       );
     }
-    const options = { encoding: 'utf8', timeout: 60_000 };
+    const env = {
+      ...process.env,
+      TEST_TIER: undefined,
+      TEST_PROPERTY_SEED: undefined,
+      ...variables,
+    };
+    const options = { encoding: 'utf8', timeout: 60_000, env };
     return spawnSync(process.execPath, [MAIN, '--dir', dir, ...args], options);
   } finally {
     rmSync(dir, { recursive: true, force: true });
@@ -96,6 +104,32 @@ runner('fails for a failed test, a failed hook, a file without tests and one tha
   assert.match(stdout, /Total: +10\s+Passed: +4\s+Failed: +6\s/);
   assert.equal(status, 1);
 });
+
+/** Runs a property check that fails, and returns the report and the seed that fast-check used. */
+const failProperty = (variables) => {
+  const body = `import fc from '${import.meta.resolve('fast-check')}';
+    import '${import.meta.resolve('../suite.js')}';
+    test('false', () => fc.assert(fc.property(fc.nat(), () => false)));`;
+  const { stdout } = runWith(variables, { property: body });
+  return { stdout, seed: stdout.match(/\{ seed: (-?\d+), path/)[1] };
+};
+
+runner('property checks have one fixed seed, with no tier and in the gate', () => {
+  assert.equal(failProperty({}).seed, failProperty({ TEST_TIER: 'gate' }).seed);
+});
+
+runner(
+  'each full run draws a seed for property checks, and a failure says how to replay it',
+  () => {
+    const { stdout, seed } = failProperty({ TEST_TIER: 'full' });
+    assert.notEqual(failProperty({ TEST_TIER: 'full' }).seed, seed);
+    const replay = `TEST_PROPERTY_SEED=${seed} npm test -- --group quick property.test\n`;
+    assert.ok(stdout.includes(replay), stdout);
+    for (const TEST_TIER of [undefined, 'full']) {
+      assert.equal(failProperty({ TEST_TIER, TEST_PROPERTY_SEED: seed }).seed, seed);
+    }
+  },
+);
 
 runner('ends a file that hangs, even one that ignores SIGTERM', () => {
   const hangs = `process.on('SIGTERM', () => {}); setInterval(() => {}, 1000); ${PASSES}`;

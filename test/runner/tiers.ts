@@ -3,6 +3,9 @@
 /** `.ci/run` sets this. Some files then try fewer releases or mixes. */
 export const IS_GATE: boolean = process.env['TEST_TIER'] === 'gate';
 
+/** `.ci/run full` sets this. Property checks then get a fresh seed. */
+export const IS_FULL_RUN: boolean = process.env['TEST_TIER'] === 'full';
+
 /** Slow tests that few changes affect, and the clusters that have nodes of older releases. */
 export const FULL_ONLY: readonly string[] = [
   'bench/bulk',
