@@ -1,10 +1,11 @@
-/** Real clients, each with a clock of its own, of a cluster in the simulator. */
+/** Real clients, each with a clock of its own, of a simulated cluster, behind the wire codec. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { clientOver } from '../../src/client/direct-transport.ts';
 import { LifeClock } from '../../src/sim/runtime/clock.ts';
 import { HASTY_LOG } from '../../src/sim/world/world.ts';
 import type { ClientHandler, PutRequest } from '../../src/wire/client-messages.ts';
 import { clusterOf as worldOf } from '../sim/cluster.ts';
+import { askOverWire } from './over-wire.ts';
 
 const clusterOf = (nodes: number, prefixDefaults, strong, more) => {
   const { world } = worldOf({
@@ -22,7 +23,9 @@ const clusterOf = (nodes: number, prefixDefaults, strong, more) => {
     const clock = new LifeClock(world.clock, skewMs);
     const puts: PutRequest[] = [];
     /** A test may replace `send`, to lose or delay requests and answers. */
-    const link = { send: (request, reply) => world.ask(host, request, reply) };
+    const link = {
+      send: (request, reply) => askOverWire(world, host, request, reply, more.config),
+    };
     const handler: ClientHandler = {
       welcome: (...hello) => host.node!.handler.welcome(...hello),
       handle: (request, reply) => {

@@ -16,6 +16,7 @@ import { parsePrefixDefaults } from '../../src/node/requests/coordinator/prefix-
 import { LifeClock } from '../../src/sim/runtime/clock.ts';
 import { World } from '../../src/sim/world/world.ts';
 import type { HandledReply } from '../../src/wire/client-messages.ts';
+import { askOverWire } from '../client/over-wire.ts';
 import { suite } from '../suite.ts';
 import { until } from './cluster.ts';
 
@@ -35,7 +36,7 @@ const five = (key: string) => {
     new Client(
       {
         request: (build, ended, part) => {
-          world.ask(via, build(), (reply) =>
+          askOverWire(world, via, build(), (reply) =>
             reply.type === 'part' ? part?.(reply) : ended({ type: 'replied', reply }),
           );
           return { cancel: () => undefined };

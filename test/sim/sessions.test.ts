@@ -4,6 +4,7 @@ import { Client } from '../../src/client/api/client.ts';
 import type { ClientOptions } from '../../src/client/api/client.ts';
 import { CoterieError } from '../../src/core/base/errors.ts';
 import type { FinalReply } from '../../src/wire/client-messages.ts';
+import { askOverWire } from '../client/over-wire.ts';
 import { suite } from '../suite.ts';
 import { cluster } from './cluster.ts';
 
@@ -25,7 +26,7 @@ const split = () => {
       {
         request: (build, ended) => {
           place.asked += 1;
-          world.ask(world.hosts[place.at]!, build(), (reply) => {
+          askOverWire(world, world.hosts[place.at]!, build(), (reply) => {
             if (reply.type !== 'part') ended({ type: 'replied', reply: reply as FinalReply });
           });
           return { cancel: () => undefined };
