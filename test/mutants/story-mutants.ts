@@ -684,6 +684,17 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/requests/coordinator/waiting-line', 'this.#isShort(queue)', 'false']],
     story: ['test/sim/line-stories', 'a light client is served'],
   },
+  // Seeds judge neither latency nor throughput, and their nodes take no CPU time.
+  {
+    name: 'a throttle that never shrinks (A27)',
+    changes: [['src/core/load/throttle', 'lateMs > limits.lateMs', 'false']],
+    story: ['test/sim/latency', 'a flood of the client port'],
+  },
+  {
+    name: 'a read that waits five times as long before it hedges',
+    changes: [['actors/get', 'context.input.patienceMs', '5 * context.input.patienceMs']],
+    story: ['test/sim/latency', '3 nodes, 1000/s, frozen'],
+  },
   // A cancelled write has an unknown outcome, so seeds allow it to happen.
   {
     name: 'a waiting write that runs after its client has gone (A27)',
