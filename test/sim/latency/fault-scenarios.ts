@@ -62,14 +62,15 @@ const scenario = (nodes: number, perSecond: number, fault: FaultName, place?: Pl
   },
 });
 
-/** Each fault meets both sizes and both rates, and strikes the client's node at least once. */
+/** Each fault meets both rates, and strikes the client's node at one of them. */
 export const FAULT_SCENARIOS: readonly Scenario[] = [
   scenario(3, 1000, 'no fault'),
   scenario(3, 50, 'pauses', "the client's node"),
   scenario(5, 1000, 'pauses', 'another node'),
   scenario(3, 1000, 'frozen', "the client's node"),
   scenario(5, 50, 'frozen', 'another node'),
-  scenario(5, 50, 'slow syncs', "the client's node"),
+  // On five nodes about one write in 100 meets a slow sync, so the p99 would be a matter of chance.
+  scenario(3, 50, 'slow syncs', "the client's node"),
   scenario(3, 1000, 'slow syncs', 'the Redis node'),
 ];
 
