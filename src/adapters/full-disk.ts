@@ -1,4 +1,4 @@
-/** Decides whether an error came from a full disk, and says how much space to free. */
+/** Decides by its free space whether a disk is full, and says how much space to free. */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { bytesText } from '../core/base/bytes-text.ts';
@@ -9,19 +9,31 @@ import { diskSpace } from './disk-space.ts';
  * enough for a node to start.
  */
 const FULL_BELOW_MIB = 4;
+const FULL_BELOW_BYTES = FULL_BELOW_MIB * 2 ** 20;
 
-export const START_ADVICE: string = `free at least ${FULL_BELOW_MIB} MiB, and start again on the same directory`;
-
-/** Describes the disk of `path` if it is full, and otherwise returns undefined. */
-export const fullDiskAt = (path: string): string | undefined => {
-  // A full disk may have kept the path from being created.
-  if (!existsSync(path) && dirname(path) !== path) return fullDiskAt(dirname(path));
+/** Returns undefined for a disk that cannot be measured, so that this hides no other error. */
+export const freeBytesAt = (path: string): number | undefined => {
   try {
-    const { freeBytes } = diskSpace(path);
-    const isFull = freeBytes < FULL_BELOW_MIB * 2 ** 20;
-    return isFull ? `the disk is full (${bytesText(freeBytes)} free)` : undefined;
+    return diskSpace(path).freeBytes;
   } catch {
-    // A failed disk may refuse this too, which must not hide the first error.
-    return undefined;
+    // A full disk may have kept the path from being created.
+    return existsSync(path) || dirname(path) === path ? undefined : freeBytesAt(dirname(path));
   }
 };
+
+export const isFull = (freeBytes: number | undefined): freeBytes is number =>
+  freeBytes !== undefined && freeBytes < FULL_BELOW_BYTES;
+
+/**
+ * Whether a disk may have been full between two measurements. Many programs delete their file as
+ * soon as it has filled the disk, so that only the gain in free space shows what happened.
+ */
+export const wasFullBetween = (before: number | undefined, after: number | undefined): boolean => {
+  if (before === undefined || after === undefined) return false;
+  return Math.min(before, after) < FULL_BELOW_BYTES || after - before >= FULL_BELOW_BYTES;
+};
+
+export const fullDiskText = (freeBytes: number): string =>
+  `the disk is full (${bytesText(freeBytes)} free)`;
+
+export const START_ADVICE: string = `free at least ${FULL_BELOW_MIB} MiB, and start again on the same directory`;

@@ -1,7 +1,7 @@
 /** Explains why LMDB has failed a commit, and decides whether the commit may be retried. */
 import type { RootDatabase } from 'lmdb';
 import { DiskFullError } from './commit-queue.ts';
-import { START_ADVICE, fullDiskAt } from './full-disk.ts';
+import { START_ADVICE, freeBytesAt, fullDiskText, isFull, wasFullBetween } from './full-disk.ts';
 import type { MapPurpose } from './lmdb-map.ts';
 
 const NO_ROOM = /no space|not enough space|quota/i;
@@ -14,27 +14,40 @@ const DAMAGE =
   'unless the disk has failed, the data file is probably damaged, even if `coterie verify` passes: ' +
   'run `coterie compact` on its directory, or start the node on an empty one if there are other replicas';
 
-type OpenFile = {
+type FailedCommit = {
   readonly root: RootDatabase;
   readonly path: string;
   readonly purpose: MapPurpose;
+  /** The free space on the disk when the commit began. */
+  readonly freeBytesBefore: number | undefined;
 };
 
 /** LMDB's error holds its cause as another promise, whose rejection must be handled as well. */
-export const commitFailureOf = (file: OpenFile, error: unknown): Promise<unknown> =>
-  Promise.resolve((error as { readonly commitError?: Promise<never> }).commitError).then(
+export const commitFailureOf = (commit: FailedCommit, error: unknown): Promise<unknown> => {
+  // LMDB prints each failure with `console.error`. If stderr is a file on the same full disk, the
+  // second print would throw an uncaught exception into the program around the node.
+  if (process.stderr.listenerCount('error', ignore) === 0) process.stderr.on('error', ignore);
+  return Promise.resolve((error as { readonly commitError?: Promise<never> }).commitError).then(
     () => error,
-    (cause: unknown) => explained(file, String(cause)),
+    (cause: unknown) => errorOf(commit, String(cause)),
   );
+};
 
-const explained = ({ root, path, purpose }: OpenFile, cause: string): Error => {
-  const fullDisk = fullDiskAt(path);
-  if (fullDisk !== undefined) {
-    const message = `${cause}; ${fullDisk}${purpose === 'serve' ? `: ${START_ADVICE}` : ''}`;
-    return isFatal(root) ? new Error(message) : new DiskFullError(message);
+const ignore = (): void => undefined;
+
+const errorOf = ({ root, path, purpose, freeBytesBefore }: FailedCommit, cause: string): Error => {
+  const freeBytes = freeBytesAt(path);
+  const message = explained(cause, freeBytes, purpose);
+  const mayRetry = wasFullBetween(freeBytesBefore, freeBytes) && !isFatal(root);
+  return mayRetry ? new DiskFullError(message) : new Error(message);
+};
+
+const explained = (cause: string, freeBytes: number | undefined, purpose: MapPurpose): string => {
+  if (isFull(freeBytes)) {
+    return `${cause}; ${fullDiskText(freeBytes)}${purpose === 'serve' ? `: ${START_ADVICE}` : ''}`;
   }
-  if (NO_ROOM.test(cause)) return new Error(cause);
-  return new Error(`${cause}; ${EIO.test(cause) ? SHORT_WRITE : DAMAGE}`);
+  if (NO_ROOM.test(cause)) return cause;
+  return `${cause}; ${EIO.test(cause) ? SHORT_WRITE : DAMAGE}`;
 };
 
 /**

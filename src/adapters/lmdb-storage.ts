@@ -18,7 +18,7 @@ import {
 import type { Storage, StorageOp, StorageTable } from '../ports/storage.ts';
 import { CommitQueue } from './commit-queue.ts';
 import { diskSpace } from './disk-space.ts';
-import { fullDiskAt } from './full-disk.ts';
+import { freeBytesAt, isFull } from './full-disk.ts';
 import { claimFile, draftOf, inUse, removeDrafts } from './lmdb-claim.ts';
 import { ensureFile, ensureLockFile } from './lmdb-create.ts';
 import { commitFailureOf } from './lmdb-failure.ts';
@@ -88,13 +88,14 @@ export const openLmdbStorage = (
   const write = async (together: readonly Ops[]): Promise<void> => {
     if (!isOpen) throw new Error('the storage was closed');
     if (bytesMax < Infinity) refuseFullMap(path, bytesMax, together);
+    const freeBytesBefore = freeBytesAt(path);
     const committed = root.batch(() => together.forEach((ops) => applyAll(tables, ops)));
     // LMDB would begin in the next turn of the event loop, after this turn's socket writes. A second
     // batch, though empty, makes it check `txnStartThreshold` and begin now.
     try {
       await Promise.all([committed, root.batch(() => undefined)]);
     } catch (error) {
-      throw await commitFailureOf({ root, path, purpose }, error);
+      throw await commitFailureOf({ root, path, purpose, freeBytesBefore }, error);
     }
     // A deleted file takes commits as before, but nobody will ever read them.
     statSync(path);
@@ -161,7 +162,7 @@ export const openLmdbStorage = (
       commits.add(ops, bytes, done);
     },
     waitsForThread: () => commits.waitsForThread,
-    retryOnFullDisk: () => commits.retryOnFullDisk(() => fullDiskAt(path) !== undefined),
+    retryOnFullDisk: () => commits.retryOnFullDisk(() => isFull(freeBytesAt(path))),
     waitsForSpace: () => commits.waitsForSpace,
     writing: () => commits.writing,
     birthmark: () => birthmarkOf(path),

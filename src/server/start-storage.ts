@@ -1,7 +1,7 @@
 /** Opens the data directory of a starting node, whose predecessor may still be stopping. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DataDirectoryError, lockDataDirectory } from '../adapters/data-lock.ts';
-import { START_ADVICE, fullDiskAt } from '../adapters/full-disk.ts';
+import { START_ADVICE, freeBytesAt, fullDiskText, isFull } from '../adapters/full-disk.ts';
 import { pinoTrace } from '../adapters/pino-trace.ts';
 import { systemClock } from '../adapters/system-clock.ts';
 import type { Storage } from '../ports/storage.ts';
@@ -27,9 +27,9 @@ const open = ({ options, config }: StartPlan): LockedStorage => {
 /** Any step of opening may fail on a full disk, and each has its own error for that. */
 const withDiskAdvice = (error: DataDirectoryError): DataDirectoryError => {
   const { problem } = error;
-  const fullDisk = fullDiskAt(problem.path);
-  if (problem.type !== 'unusable' || fullDisk === undefined) return error;
-  const reason = `${problem.reason}; ${fullDisk}: ${START_ADVICE}`;
+  const freeBytes = freeBytesAt(problem.path);
+  if (problem.type !== 'unusable' || !isFull(freeBytes)) return error;
+  const reason = `${problem.reason}; ${fullDiskText(freeBytes)}: ${START_ADVICE}`;
   return new DataDirectoryError({ ...problem, reason });
 };
 

@@ -67,9 +67,10 @@ full('a failed commit changes nothing, and its retry is complete', async () => {
 
 const STORAGE = import.meta.resolve('../../src/adapters/lmdb-storage.js');
 
-const run = (program) =>
+const run = (program, stderr = 'pipe') =>
   spawnSync(process.execPath, ['--input-type=module', '-e', program], {
     encoding: 'utf8',
+    stdio: ['ignore', 'pipe', stderr],
     timeout: 60_000,
   });
 
@@ -102,6 +103,47 @@ full('a commit whose meta page cannot be written is not retried', async () => {
   const reopened = openLmdbStorage(disk.root);
   assert.deepEqual(reopened.get('meta', KEY), KEY);
   await close(reopened);
+});
+
+full('a commit is retried if the space returns just after its failure', async () => {
+  await using disk = await smallDisk(64);
+  const storage = openLmdbStorage(disk.root);
+  storage.retryOnFullDisk();
+  // The disk is full when the first commit begins. The second one fills it itself.
+  for (const leftBytes of [0, 6 * 2 ** 20]) {
+    disk.fill(leftBytes);
+    const value = Buffer.alloc(8 * 2 ** 20, leftBytes + 1);
+    const result = commit(storage, [{ type: 'put', table: 'meta', key: KEY, value }]);
+    // This thread hears of the failure only after the space has returned.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
+    disk.free();
+    assert.deepEqual(await result, { type: 'durable' });
+    assert.ok(value.equals(storage.get('meta', KEY)));
+  }
+  await close(storage);
+});
+
+full('a program survives failed commits while its stderr is on the full disk', async () => {
+  await using disk = await smallDisk(64);
+  const stderr = fs.openSync(join(disk.root, 'log'), 'a');
+  const program = `
+    import { setTimeout as sleep } from 'node:timers/promises';
+    import fs from 'node:fs';
+    import { openLmdbStorage } from '${STORAGE}';
+    const storage = openLmdbStorage('${disk.root}');
+    storage.retryOnFullDisk();
+    for (let round = 1; round <= 3; round++) {
+      try { fs.writeFileSync('${disk.root}/filler', Buffer.alloc(2 ** 26)); } catch {}
+      const put = { type: 'put', table: 'meta', key: Uint8Array.of(round), value: Buffer.alloc(1e6) };
+      const result = new Promise((resolve) => storage.commit([put], resolve));
+      while (!storage.waitsForSpace()) await sleep(10);
+      fs.rmSync('${disk.root}/filler');
+      console.log((await result).type);
+      fs.truncateSync('${disk.root}/log');
+    }`;
+  const { stdout, status } = run(program, stderr);
+  fs.closeSync(stderr);
+  assert.deepEqual([stdout, status], ['durable\n'.repeat(3), 0]);
 });
 
 full('a disk that fills just after it was measured kills no start', async () => {
