@@ -107,4 +107,64 @@ for (const coordination of ['server', 'owner', 'client'] as const) {
   }
 }
 
+/** Cuts every link between the live nodes, and returns what restores those of `hosts`. */
+const isolateAll = ({ world }: Simulated) => {
+  const change = (action, hosts): void => {
+    for (const { name: from } of hosts)
+      for (const { name } of hosts) world.network[action](from, name);
+  };
+  change('cut', world.hosts);
+  return (hosts) => change('mend', hosts);
+};
+
+/** Sets a new key every 10 ms until `isOver`, and returns whether any set was applied. */
+const keepSetting = async ({ after }: Simulated, db: Client, isOver): Promise<boolean> => {
+  let isApplied = false;
+  for (let at = 0; !isOver(isApplied); at++) {
+    db.set(`key ${at}`, 'v').then(
+      () => (isApplied = true),
+      () => undefined,
+    );
+    await after(10);
+  }
+  return isApplied;
+};
+
+stories('a client moves ever more slowly while every node refuses its writes', () =>
+  simulated(async (cluster) => {
+    const { clock } = cluster.world;
+    const db = await connected(cluster, 'server');
+    isolateAll(cluster);
+    await cluster.after(5000);
+    let moves = 0;
+    db.on(({ type }) => (moves += Number(type === 'connected')));
+    const untilMs = clock.nowMs + 5000;
+    assert.equal(await keepSetting(cluster, db, () => clock.nowMs > untilMs), false);
+    assert.ok(moves > 5 && moves < 50, `${moves} moves`);
+  }),
+);
+
+stories('a dead node does not keep a client from those that have recovered', () =>
+  simulated(async (cluster) => {
+    const { world } = cluster;
+    const db = await connected(cluster, 'server');
+    const [dead, ...live] = world.hosts.toReversed();
+    world.crash(dead);
+    const mend = isolateAll(cluster);
+    await cluster.after(5000);
+    let moves = 0;
+    const dialled = [];
+    db.on(({ type, address }) => {
+      if (type === 'connected') moves += 1;
+      if (type === 'disconnected' && address === dead.address) dialled.push(moves);
+    });
+    const untilMs = world.clock.nowMs + 20_000;
+    await keepSetting(cluster, db, () => world.clock.nowMs > untilMs);
+    assert.ok(dialled.length > 0);
+    assert.deepEqual(dialled, [...new Set(dialled)], 'it tries a live node after the dead one');
+    mend(live);
+    await keepSetting(cluster, db, (isApplied) => isApplied);
+  }, 4),
+);
+
 stories.run();
