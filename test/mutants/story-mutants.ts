@@ -830,6 +830,12 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/redis/commands/sentinel-commands', 'server.node.isWritable()', 'true']],
     story: ['test/sim/sentinel-stories', 'names no master'],
   },
+  // The clients of seeds have no sockets in which a write could wait.
+  {
+    name: 'a write that begins after it timed out in a short freeze (A17)',
+    changes: [['src/core/base/deadline', 'this.#gapMs >= timeoutMs', 'false']],
+    story: ['test/sim/survivor-stories', 'timed out in a short freeze'],
+  },
   // Seeds judge neither what a node with a full disk holds in memory, nor which reads it serves.
   {
     name: 'a measurement of free space that never ages (A14)',

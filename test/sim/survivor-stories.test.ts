@@ -167,4 +167,33 @@ stories('a dead node does not keep a client from those that have recovered', () 
   }, 4),
 );
 
+stories('a write that timed out in a short freeze of its node is not applied afterwards', () =>
+  simulated(async (cluster) => {
+    const { world, after } = cluster;
+    const [frozen] = world.hosts;
+    const db = await connected(cluster, 'server');
+    // No other node can apply these writes: they are not hedged, and have different first owners.
+    const keys = ['a', 'b', 'c', 'd', 'e', 'f'];
+    assert.ok(keys.some((key) => frozen.node.ringView.ownersOf(key)[0] === frozen.id));
+    frozen.clock.pause(900);
+    const writes = keys.map((key) => db.increment(key, 1, { timeoutMs: 500 }));
+    await Promise.all(writes.map((write) => assert.rejects(write, { code: 'TIMEOUT' })));
+    await after(3000);
+    for (const key of keys) assert.deepEqual((await db.get(key, { r: 3 })).texts(), []);
+  }),
+);
+
+stories('a short freeze refuses no write that has time left, nor any write after it', () =>
+  simulated(async (cluster) => {
+    const db = await connected(cluster, 'server');
+    const retries = [];
+    db.on(({ type }) => type === 'retrying' && retries.push(type));
+    cluster.world.hosts[0].clock.pause(900);
+    await db.put('patient', 'v', { timeoutMs: 2000 });
+    await cluster.after(110);
+    await db.put('hasty', 'v', { timeoutMs: 50 });
+    assert.deepEqual(retries, []);
+  }),
+);
+
 stories.run();

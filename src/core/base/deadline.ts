@@ -11,6 +11,8 @@ export type DeadlineClock = {
   stalls(): number;
   /** Returns whether sockets may still hold input from before the last stall. */
   isCatchingUp(): boolean;
+  /** Returns for how long input may have waited in a socket while the node stood still, or 0. */
+  gapMs?(): number;
 };
 
 /** A client has separate budgets for requests and pushes, since other clients can cause pushes. */
@@ -113,11 +115,13 @@ export class Arrival {
   readonly #atMs: number;
   /** This many stalls were certainly over before the input was sent. */
   readonly #stalls: number;
+  readonly #gapMs: number;
 
   /** `unreadMs` is for how long the node has left the input in its socket. */
   constructor(clock: DeadlineClock, unreadMs = 0) {
     this.#clock = clock;
     this.#stalls = clock.stalls() - Number(clock.isCatchingUp());
+    this.#gapMs = clock.gapMs?.() ?? 0;
     this.#atMs = clock.nowMs() - unreadMs;
   }
 
@@ -135,7 +139,9 @@ export class Arrival {
 
   /** Stalls always count from the arrival. The time of a Redis command counts from `now`. */
   deadline(timeoutMs: number, from: 'arrival' | 'now'): Deadline {
-    const fromMs = from === 'arrival' ? this.#atMs : undefined;
-    return new Deadline(this.#clock, timeoutMs, this.#stalls, fromMs);
+    if (from === 'now') return new Deadline(this.#clock, timeoutMs, this.#stalls);
+    // A shorter stall counts too if the request may have timed out during it.
+    const stalls = this.#stalls - Number(this.#gapMs >= timeoutMs);
+    return new Deadline(this.#clock, timeoutMs, stalls, this.#atMs);
   }
 }

@@ -13,12 +13,18 @@ type Dependencies = Pick<NodeBasics, 'config' | 'clock' | 'state' | 'trace' | 't
 
 /** After a stall, the sockets count as read once so many short timers have run one after another. */
 const CATCH_UP = { turns: 20, turnMs: 5 } as const;
+/** A gap between two looks of this many detector ticks proves a stall of at least one tick. */
+const GAP_TICKS_MIN = 2;
+
+type Gap = { readonly ms: number; readonly untilTurn: number };
 
 export class Stalls implements DeadlineClock {
   readonly #dependencies: Dependencies;
   #lookedAtMs = Infinity;
   #count = 0;
-  #turnsLeft = 0;
+  /** The gaps from which the sockets may still hold input, oldest first. */
+  #gaps: readonly Gap[] = [];
+  #turn = 0;
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -32,12 +38,13 @@ export class Stalls implements DeadlineClock {
     const nowMs = deadlines.nowMs();
     const ms = nowMs - this.#lookedAtMs;
     this.#lookedAtMs = nowMs;
-    if (ms < config.detectorTickMs + config.suspicion.downAfterMs) return;
+    if (ms < Math.min(GAP_TICKS_MIN * config.detectorTickMs, this.#stallMs)) return;
+    this.#gaps = [...this.#gaps, { ms, untilTurn: this.#turn + CATCH_UP.turns }];
+    if (this.#timer === undefined && !this.#isClosed) this.#awaitTurn();
+    if (ms < this.#stallMs) return;
     // Nobody calls this regularly once the node has stopped.
     if (!this.#isClosed) trace.log('warn', 'node.stalled', { ms: Math.round(ms) });
     this.#count += 1;
-    this.#turnsLeft = CATCH_UP.turns;
-    if (this.#timer === undefined && !this.#isClosed) this.#awaitTurn();
     tell('readiness', { type: 'node.stalled' });
   }
 
@@ -52,7 +59,13 @@ export class Stalls implements DeadlineClock {
   }
 
   isCatchingUp(): boolean {
-    return this.#turnsLeft > 0;
+    return this.gapMs() >= this.#stallMs;
+  }
+
+  gapMs(): number {
+    let longestMs = 0;
+    for (const { ms } of this.#gaps) longestMs = Math.max(longestMs, ms);
+    return longestMs;
   }
 
   close(): void {
@@ -60,10 +73,18 @@ export class Stalls implements DeadlineClock {
     if (this.#timer !== undefined) this.#dependencies.clock.clearTimeout(this.#timer);
   }
 
+  /** After a gap of this length, peers may have taken the node for down. */
+  get #stallMs(): number {
+    const { config } = this.#dependencies;
+    return config.detectorTickMs + config.suspicion.downAfterMs;
+  }
+
   #awaitTurn(): void {
     this.#timer = this.#dependencies.clock.setTimeout(() => {
       this.#timer = undefined;
-      if (--this.#turnsLeft > 0) this.#awaitTurn();
+      this.#turn += 1;
+      this.#gaps = this.#gaps.filter(({ untilTurn }) => untilTurn > this.#turn);
+      if (this.#gaps.length > 0) this.#awaitTurn();
     }, CATCH_UP.turnMs);
   }
 }
