@@ -104,8 +104,8 @@ space('the write log gives its space back when the deleted values were still in 
 space('below the hard reserve deletes are refused too, and the refusal says what to do', () => {
   const { world, get, write, remove } = setUp(1);
   const { disk, node } = world.hosts[0]!;
-  disk.fillUp(RESERVE + VALUE.length - 1);
-  write('k');
+  assert.equal(codeOf(write('k')), 'applied');
+  disk.fillUp(RESERVE - 1);
   const refused = remove('k');
   assert.ok(refused.type === 'failed' && refused.code === 'INSUFFICIENT_STORAGE');
   assert.match(refused.message, /hard reserve.*remove other files from the disk or enlarge it/);
