@@ -169,7 +169,7 @@ export class Node {
       fileBytes: storage.usage().fileBytes,
     });
     this.#saveBook(this.#components.map.book, () => {
-      // Only now: a node that cannot store its start serves nothing, so it exits instead of waiting.
+      // The first commit is not retried: a node cannot serve without it, so it exits instead.
       storage.retryOnFullDisk?.();
       // Before any actor: one that finds a damaged row writes marks that vouch for this file.
       this.#components.completeness.begin();

@@ -3,6 +3,7 @@ import * as assert from 'node:assert/strict';
 import { orderedWritesOf, READ_NEWEST } from '../../src/client/ordered-writes.ts';
 import { pick } from '../../src/sim/runtime/random.ts';
 import { suite } from '../suite.ts';
+import { askOverWire } from './over-wire.ts';
 import { simulated } from './simulated.ts';
 
 const ordered = suite('ordered writes');
@@ -38,7 +39,9 @@ const check = async ({ db, other, key, isFound, types, pause }) => {
 /** Delays each request of a client by `delayMs(request)`, and sends it to the node `nodeAt()`. */
 const reroute = ({ world, after }, link, delayMs, nodeAt = () => 0) => {
   link.send = (request, reply) =>
-    void after(delayMs(request)).then(() => world.ask(world.hosts[nodeAt()], request, reply));
+    void after(delayMs(request)).then(() =>
+      askOverWire(world, world.hosts[nodeAt()], request, reply),
+    );
 };
 
 const ordersOf = (length) =>

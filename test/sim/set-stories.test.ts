@@ -8,6 +8,7 @@ import { nodeMd5 } from '../../src/client/transport/node-socket.ts';
 import { parsePrefixDefaults } from '../../src/node/requests/coordinator/prefix-defaults.ts';
 import { LifeClock } from '../../src/sim/runtime/clock.ts';
 import { loseAnswer, simulated, simulatedStrong } from '../client/simulated.ts';
+import { askOverWire } from '../client/over-wire.ts';
 import { suite } from '../suite.ts';
 import { KEY, lastOf, requestOf, typed } from './typed-cluster.ts';
 
@@ -240,7 +241,7 @@ const hedged = async ({ world, after }, { delaysMs, replies = [] }) => {
   const request = (build, ended) => {
     const sent = build();
     const at = attempts.push(sent.attempt) - 1;
-    handler.handle(sent, async (reply) => {
+    askOverWire(world, world.hosts[0], sent, async (reply) => {
       await after(delaysMs[at] ?? 0);
       ended({ type: 'replied', reply: { ...reply, ...replies[at] } });
     });
@@ -264,7 +265,7 @@ for (const [which, delaysMs] of [
 
   stories(`it stays unknown if a copy may have written, and the ${which} ends first`, async () => {
     // The second is the answer of an older node.
-    for (const replies of [[{ code: 'TIMEOUT' }], [{}, { details: {} }]]) {
+    for (const replies of [[{ code: 'TIMEOUT', details: {} }], [{}, { details: {} }]]) {
       await simulated(async (cluster) => {
         const { outcome, text } = await hedged(cluster, { delaysMs, replies });
         assert.deepEqual([outcome, text], ['unknown', 'dated ahead']);

@@ -13,7 +13,7 @@ type Dependencies = Pick<NodeBasics, 'config' | 'clock' | 'state' | 'trace' | 't
 
 /** After a stall, the sockets count as read once so many short timers have run one after another. */
 const CATCH_UP = { turns: 20, turnMs: 5 } as const;
-/** A gap between two looks of this many detector ticks proves a stall of at least one tick. */
+/** `look` runs on every detector tick, so a gap of two ticks between calls proves a stall. */
 const GAP_TICKS_MIN = 2;
 
 type Gap = { readonly ms: number; readonly untilTurn: number };
