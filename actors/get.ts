@@ -10,6 +10,7 @@
  *    ├──too few left──▶ lingering
  *    └──timeout──▶ done (repairs)
  *
+ * A slow read may be hedged once: it asks one more owner ahead of `patience` (RULES D8).
  * A read that may degrade (RULES A13) also replies with fewer answers, once nobody is left to ask.
  * That of an operation round (T1) does so at its timeout too, if only fallbacks are silent.
  * A round may also require the answers of certain nodes, beyond R.
@@ -22,6 +23,7 @@ import {
   allAnswered,
   answersLacking,
   askNext,
+  askNow,
   awaitsRequired,
   countedAnswers,
   heardIn,
@@ -54,7 +56,9 @@ export type GetEvent =
     }
   | { readonly type: 'replica.refused'; readonly node: NodeId }
   /** The link to `node` is gone, or the node is down, so it will not answer any more. */
-  | { readonly type: 'replica.lost'; readonly node: NodeId };
+  | { readonly type: 'replica.lost'; readonly node: NodeId }
+  /** The read is slow, and may ask one more of these owners. */
+  | { readonly type: 'hedge.due'; readonly among: readonly NodeId[] };
 
 export type GetReply =
   | {
@@ -74,6 +78,10 @@ export type GetPorts = {
   read(request: RequestId, key: Key, from: NodeId, want: 'with-values' | 'header'): void;
   /** Answers with `replica.lost` if `node` is known to be down. Only reads that can do without it ask. */
   checkHealth?(request: RequestId, node: NodeId): void;
+  /** Counts the read from `node` that follows as a hedge. */
+  hedge?(request: RequestId, node: NodeId): void;
+  /** The hedge was answered, and the `silent` nodes, which were asked before it, have not. */
+  hedgeWon?(request: RequestId, silent: readonly NodeId[]): void;
   repair(key: Key, record: RecordOfKey, to: NodeId, request: RequestId): void;
   reply(request: RequestId, reply: GetReply): void;
 };
@@ -83,6 +91,8 @@ export type GetInput = {
   readonly key: Key;
   /** The reader fetches the segments that it touches, so no answer waits for any (RULES L4). */
   readonly isPartial?: boolean | undefined;
+  /** Set for a client's hedge: the node that it found silent. Only the inspector reads it. */
+  readonly hedge?: NodeId | undefined;
   /** Made by `startRead` from the preference list. */
   readonly tally: ReadTally;
   readonly ports: GetPorts;
@@ -104,6 +114,15 @@ type GetContext = {
   readonly fetching: readonly NodeId[];
   /** A replica was slow, so missing values are fetched even if some may be on their way. */
   readonly isLate: boolean;
+  readonly hedge: Hedge | undefined;
+};
+
+type Hedge = {
+  readonly node: NodeId;
+  /** False once another node has refused, since the read would then have asked `node` anyway. */
+  readonly isExtra: boolean;
+  /** The nodes that had been asked for values when the hedge was sent. */
+  readonly fetching: readonly NodeId[];
 };
 
 /** A lost link is as good as a refusal. */
@@ -127,6 +146,7 @@ export const getMachine = setup({
     quorumLost: ({ context }) => readVerdict(context.tally) === 'lost',
     onlyFallbacksSilent: ({ context }) =>
       mayGoWithoutFallbacks(context.tally) && isComplete(context) && !isOwedValues(context),
+    mayHedge: ({ context, event }) => hedgeTarget(context, event) !== undefined,
     allAnswered: ({ context }) => allAnswered(context.tally) && isComplete(context),
   },
   actions: {
@@ -135,14 +155,24 @@ export const getMachine = setup({
       const lacking = answersLacking(tally);
       return lacking === 0 ? {} : { tally: askNext(tally, lacking) };
     }),
-    askOneMore: ({ context }) => ask(context, 1),
+    sendHedge: ({ context, event }) => {
+      const node = hedgeTarget(context, event)!;
+      context.input.ports.hedge?.(context.input.request, node);
+      ask(context, 1, [node]);
+    },
+    recordHedge: assign(({ context, event }) => {
+      const { tally, fetching } = context;
+      const node = hedgeTarget(context, event)!;
+      return { tally: askNow(tally, node), hedge: { node, isExtra: true, fetching } };
+    }),
+    askOneMore: ({ context }) => ask(context, lateAsks(context)),
     checkSilent: ({ context: { tally, input } }) => {
       if (tally.degradable === undefined && tally.round === undefined) return;
       for (const node of readAwaited(tally)) input.ports.checkHealth?.(input.request, node);
     },
     recordOneMore: assign(({ context }) => {
       // The header of a newer value is no answer if that value does not come.
-      const tally = withoutAnswers(askNext(context.tally, 1), owing(context));
+      const tally = withoutAnswers(askNext(context.tally, lateAsks(context)), owing(context));
       return { tally, reconciled: reconcile(tally.answers, context.input.limits), isLate: true };
     }),
     recordAnswer: assign(({ context, event }) => {
@@ -150,12 +180,15 @@ export const getMachine = setup({
       const tally = recordAnswer(context.tally, event.node, event.role, event.record);
       return { tally, reconciled: reconcile(tally.answers, context.input.limits) };
     }),
-    recordRefusal: assign(({ context, event }) => ({
-      tally:
-        event.type === 'replica.lost'
-          ? recordReadLoss(context.tally, event.node)
-          : recordReadRefusal(context.tally, event.node),
-    })),
+    recordRefusal: assign(({ context: { tally, hedge }, event }) => {
+      if (event.type === 'hedge.due') return {};
+      const { type, node } = event;
+      const isReplaced = hedge && node !== hedge.node && readAwaited(tally).includes(node);
+      return {
+        tally: (type === 'replica.lost' ? recordReadLoss : recordReadRefusal)(tally, node),
+        hedge: isReplaced ? { ...hedge, isExtra: false } : hedge,
+      };
+    }),
     fetchMissing: ({ context }) => {
       const { ports, request, key } = context.input;
       for (const holder of holdersToAsk(context)) ports.read(request, key, holder, 'with-values');
@@ -166,6 +199,7 @@ export const getMachine = setup({
     }),
     replyValue: ({ context }) => {
       const { input, reconciled, tally } = context;
+      reportHedge(context);
       const fastest = tally.answers.find((answer) => answer.role === 'owner') ?? tally.answers[0];
       const value = { type: 'value', record: reconciled.record, fastest: fastest!.node } as const;
       const reply = tally.round === undefined ? value : { heard: heardIn(tally), ...value };
@@ -195,6 +229,7 @@ export const getMachine = setup({
     reconciled: NOTHING,
     fetching: NOBODY,
     isLate: false,
+    hedge: undefined,
   }),
   initial: 'reading',
   states: {
@@ -212,6 +247,7 @@ export const getMachine = setup({
         },
         'replica.refused': ASK_ANOTHER,
         'replica.lost': ASK_ANOTHER,
+        'hedge.due': { guard: 'mayHedge', actions: ['sendHedge', 'recordHedge'] },
       },
       after: {
         timeout: [
@@ -257,10 +293,13 @@ const SECOND_COPY_BYTES_MAX = knob('get.secondCopyBytes', 16 * 1024, [0]);
  * Asks the first replica for values and the others for headers. Later ones are asked for values,
  * unless large ones are here already.
  */
-const ask = ({ tally, input, reconciled }: GetContext, count: number): void => {
+const ask = (
+  { tally, input, reconciled }: GetContext,
+  count: number,
+  candidates = tally.candidates,
+): void => {
   const { ports, request, key } = input;
-  const { candidates, asked } = tally;
-  const late = asked.length > 0;
+  const late = tally.asked.length > 0;
   const hasValues =
     late &&
     count > 0 &&
@@ -270,6 +309,21 @@ const ask = ({ tally, input, reconciled }: GetContext, count: number): void => {
     const wantsValues = late ? !hasValues : at === 0;
     ports.read(request, key, candidates[at]!, wantsValues ? 'with-values' : 'header');
   }
+};
+
+const hedgeTarget = ({ tally, isLate, hedge }: GetContext, event: GetEvent): NodeId | undefined =>
+  event.type === 'hedge.due' && !isLate && hedge === undefined
+    ? tally.candidates.find((node) => event.among.includes(node))
+    : undefined;
+
+/** How many replicas `patience` asks. The first time, a hedge may have asked that one already. */
+const lateAsks = ({ isLate, hedge }: GetContext): number => (!isLate && hedge?.isExtra ? 0 : 1);
+
+const reportHedge = ({ input, tally, hedge }: GetContext): void => {
+  if (hedge === undefined || readMissing(tally).includes(hedge.node)) return;
+  const earlier = tally.asked.slice(0, tally.asked.indexOf(hedge.node));
+  const silent = readAwaited(tally).filter((node) => earlier.includes(node));
+  if (silent.length > 0) input.ports.hedgeWon?.(input.request, silent);
 };
 
 const NOTHING = reconcile([], UNLIMITED);
@@ -293,11 +347,16 @@ const holdersToAsk = (context: GetContext): readonly NodeId[] => {
   return [...asked];
 };
 
-/** Nodes that were asked for a missing value, or cannot be asked. */
-const owing = ({ reconciled, fetching, tally }: GetContext): readonly NodeId[] =>
-  reconciled.missing
+/**
+ * Nodes that were asked for a missing value, or cannot be asked. A fetch that followed a hedge gets
+ * until the second `patience`, as it would without the hedge.
+ */
+const owing = ({ reconciled, fetching, tally, isLate, hedge }: GetContext): readonly NodeId[] => {
+  const overdue = isLate || hedge === undefined ? fetching : hedge.fetching;
+  return reconciled.missing
     .flatMap(({ holders }) => holders)
-    .filter((node) => fetching.includes(node) || tally.refused.includes(node));
+    .filter((node) => overdue.includes(node) || tally.refused.includes(node));
+};
 
 const failedReply = ({ tally, reconciled }: GetContext): FailedReply => {
   const got = countedAnswers(tally);

@@ -8,6 +8,7 @@
  *      └─refused─▶ done  └──┘ patience: fallbacks for silent replicas, syncs for buffered writes;
  *                             at once if the link to a replica is lost
  *
+ * A write that waits only for a slow disk may be hedged once: one more owner syncs it (RULES D8).
  * A write that is minted already, such as a batch of puts (`batched.ts`), leaves `minting` at once.
  *
  * A delete is a put of a tombstone. Nothing is sent before the dot is minted, so a put that fails
@@ -26,6 +27,8 @@ import {
   recordAck,
   recordRefusal,
   replaceSilent,
+  slowScribes,
+  toHedge,
   toSync,
   writeMissing,
   writeVerdict,
@@ -45,7 +48,7 @@ export type Minted = {
 };
 
 /** What replicas are told of a write, besides its record. */
-export type WriteId = Pick<PutCommand, 'key' | 'putId' | 'strict' | 'scope'>;
+export type WriteId = Pick<PutCommand, 'key' | 'putId' | 'strict' | 'scope' | 'hedge'>;
 
 /** A write that this node's replica holds already: a batch, a typed state, or one of another site. */
 export type MintedWrite = WriteId & { readonly minted: Minted };
@@ -56,7 +59,9 @@ export type PutEvent =
   | { readonly type: 'replica.acked'; readonly node: NodeId; readonly durable: boolean }
   | { readonly type: 'replica.refused'; readonly node: NodeId }
   /** The link to `node` is gone, so it will not answer any more. */
-  | { readonly type: 'replica.lost'; readonly node: NodeId };
+  | { readonly type: 'replica.lost'; readonly node: NodeId }
+  /** The write is slow, and may ask one more of these owners for a durable copy. */
+  | { readonly type: 'hedge.due'; readonly among: readonly NodeId[] };
 
 /** The partition as the coordinator of a strict put sees it. */
 export type StrictView = {
@@ -86,6 +91,10 @@ export type PutPorts = {
     under: StrictView | undefined,
   ): void;
   sync(request: RequestId, put: WriteId, to: NodeId): void;
+  /** Counts the request to `node` that follows as a hedge. */
+  hedge?(request: RequestId, node: NodeId): void;
+  /** The hedge has made the write durable before the `silent` nodes, which were asked first. */
+  hedgeWon?(request: RequestId, silent: readonly NodeId[]): void;
   /** Keeps a hint for `owner` here, which counts as no ack. */
   keepHint(put: WriteId, owner: NodeId): void;
   reply(request: RequestId, reply: PutReply): void;
@@ -115,6 +124,8 @@ type PutContext = {
   readonly tally: WriteTally;
   readonly minted: Minted | undefined;
   readonly replied: boolean;
+  /** The node that a hedge has asked to sync. */
+  readonly hedged: NodeId | undefined;
 };
 
 /** A lost link is as good as a refusal. */
@@ -142,6 +153,7 @@ export const putMachine = setup({
     quorumWon: ({ context }) => writeVerdict(context.tally) === 'won',
     quorumLost: ({ context }) => writeVerdict(context.tally) === 'lost',
     settled: ({ context }) => isSettled(context.tally),
+    mayHedge: ({ context, event }) => hedgeTarget(context, event) !== undefined,
     unanswered: ({ context }) => !context.replied,
   },
   actions: {
@@ -197,8 +209,15 @@ export const putMachine = setup({
       const isOwed = tally.refused.some((node) => isScribe(tally, node));
       if (isOwed && durableLacking(tally) > 0) askToSync(context, event.node);
     },
+    sendHedge: ({ context, event }) => {
+      const node = hedgeTarget(context, event)!;
+      context.input.ports.hedge?.(context.input.request, node);
+      askToSync(context, node);
+    },
+    recordHedge: assign(({ context, event }) => ({ hedged: hedgeTarget(context, event) })),
     replyApplied: ({ context }) => {
       const { input, tally, minted } = context;
+      reportHedge(context);
       const { acked, durable } = tally;
       const reply = { type: 'applied', acks: acked, durable, context: minted!.context } as const;
       input.ports.reply(input.request, reply);
@@ -226,6 +245,7 @@ export const putMachine = setup({
     tally: input.tally,
     minted: undefined,
     replied: false,
+    hedged: undefined,
   }),
   initial: 'minting',
   after: {
@@ -252,6 +272,7 @@ export const putMachine = setup({
         'replica.acked': { actions: ['recordAck', 'syncLate'] },
         'replica.refused': ASK_ANOTHER,
         'replica.lost': ASK_ANOTHER,
+        'hedge.due': { guard: 'mayHedge', actions: ['sendHedge', 'recordHedge'] },
       },
       after: {
         patience: {
@@ -298,6 +319,17 @@ const askToSync = (context: PutContext, node: NodeId): void => {
   const { ports, request, put, self, batchOf = 1 } = context.input;
   if (batchOf === 1 || node === self) ports.sync(request, put, node);
   else sendTo(context, recipientIn(context.tally, node), true);
+};
+
+const hedgeTarget = ({ tally, hedged }: PutContext, event: PutEvent): NodeId | undefined =>
+  event.type === 'hedge.due' && hedged === undefined
+    ? toHedge(tally).find((node) => event.among.includes(node))
+    : undefined;
+
+const reportHedge = ({ input, tally, hedged }: PutContext): void => {
+  if (hedged === undefined || !tally.durable.includes(hedged)) return;
+  const silent = slowScribes(tally);
+  if (silent.length > 0) input.ports.hedgeWon?.(input.request, silent);
 };
 
 const unknownReply = ({ tally, minted, input }: PutContext): PutReply => ({

@@ -13,7 +13,12 @@ import type { Plan, Run } from './phases.ts';
 import { rowsOf, sectionOf } from './report.ts';
 import { runSlowCoterie, runSlowEtcd } from './slow-node.ts';
 
-type Options = Plan & { readonly etcd?: true; readonly json?: string; readonly html?: string };
+type Options = Plan & {
+  readonly against?: string;
+  readonly etcd?: true;
+  readonly json?: string;
+  readonly html?: string;
+};
 
 const phaseList = (text: string): readonly string[] => {
   const names = text.split(',');
@@ -21,7 +26,7 @@ const phaseList = (text: string): readonly string[] => {
   throw new InvalidArgumentError(`Expected some of ${PHASES.join()}.`);
 };
 
-const { json, html, ...plan } = wakefulCommand('npm run bench -- tail')
+const { json, html, against, ...plan } = wakefulCommand('npm run bench -- tail')
   .description('Measures the slowest requests while nodes fail and data moves. Prints Markdown.')
   .option('--only <phases>', 'phases after the calm, separated by commas', phaseList, PHASES)
   .option('--etcd', `also take the leader of the etcd on PATH through ${FAULTS.join(', ')}`)
@@ -30,6 +35,7 @@ const { json, html, ...plan } = wakefulCommand('npm run bench -- tail')
       'only',
       'keys',
       'checkout',
+      'against',
     ]),
   )
   .option('--rate <per second>', 'requests of all clients together', positiveNumber, 210)
@@ -37,12 +43,13 @@ const { json, html, ...plan } = wakefulCommand('npm run bench -- tail')
   .option('--value-bytes <count>', 'size of a value', positiveInteger, 1024)
   .option(
     '--seconds <seconds>',
-    'length of the calm, the freeze and each slow phase',
+    'length of the calm, the pauses, the freeze and each slow phase',
     positiveNumber,
     10,
   )
   .option('--warm <seconds>', 'warm-up at full speed', positiveNumber, 20)
   .option('--checkout <dir>', 'run the nodes of another checkout, built with its tests')
+  .option('--against <dir>', 'also run the nodes and clients of such a checkout, afterwards')
   .option('--json <file>', 'also write the results there')
   .option('--html <file>', 'also write a page with plots over time')
   .parse()
@@ -57,6 +64,11 @@ const print = (run: Run): void => {
 
 const summaryOf = (run: Run): object => ({ ...run, samples: undefined, rows: rowsOf(run) });
 
+const runOther = async (dir: string): Promise<Run> => ({
+  ...(await runCoterie({ ...plan, checkout: dir, clientsOf: dir })),
+  system: `coterie in ${dir}`,
+});
+
 const main = async (): Promise<void> => {
   if (plan.etcd && etcd.missing() !== undefined) throw new Error(etcd.missing());
   const { commit, node, machine } = settingNow();
@@ -65,8 +77,10 @@ const main = async (): Promise<void> => {
     `${plan.checkout ?? `commit ${commit}`}, Node.js ${node.slice(1)}. All servers and clients share ${machine}.`;
   console.log(setting);
   const runs: Run[] = [];
-  const systems = plan.slow ? [runSlowCoterie, runSlowEtcd] : [runCoterie, runEtcd];
-  for (const measure of systems.slice(0, plan.etcd ? 2 : 1)) {
+  const systems = [plan.slow ? runSlowCoterie : runCoterie];
+  if (against !== undefined) systems.push(() => runOther(against));
+  if (plan.etcd) systems.push(plan.slow ? runSlowEtcd : runEtcd);
+  for (const measure of systems) {
     runs.push(await measure(plan));
     print(runs.at(-1)!);
     if (json !== undefined) writeJson(json, { plan, runs: runs.map(summaryOf) });

@@ -1,7 +1,8 @@
 /** Takes a cluster through faults and moves, while its clients keep their rate. */
 import { execFile } from 'node:child_process';
+import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { bareCopy } from '../moves/bare-copy.ts';
@@ -15,15 +16,17 @@ import type { Load, Question } from './generator.ts';
 import { nowMs } from './open-loop.ts';
 import type { Sample } from './open-loop.ts';
 
-export const FAULTS = ['restart', 'kill', 'freeze'] as const;
+export const FAULTS = ['pauses', 'restart', 'kill', 'freeze'] as const;
 export const PHASES = [...FAULTS, 'join', 'leave', 'refill', 'backup', 'repair'] as const;
 
 export type Plan = Pick<Load, 'rate' | 'valueBytes' | 'warm' | 'slow'> & {
   readonly only: readonly string[];
   readonly keys: number;
-  /** The length of the calm and of the freeze. Other pauses are shares of it. */
+  /** The length of the calm, the freeze and each series of pauses. Other waits are shares of it. */
   readonly seconds: number;
   readonly checkout?: string | undefined;
+  /** The checkout whose client library sends the requests, if not this one. */
+  readonly clientsOf?: string | undefined;
 };
 
 export type Phase = {
@@ -52,10 +55,12 @@ export type Target = {
 };
 
 const CLI = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
-/** The clients talk to the first server, and the third has the faults. */
+/** The clients talk to the first server. The third has the faults, except in `own pauses`. */
 export const VICTIM = 2;
 /** A status takes a node several milliseconds, which clients would feel. */
 export const POLL_MS = 500;
+const PAUSE_MS = 150;
+const PAUSE_EVERY_MS = 2000;
 const RUN_MS_MAX = 30 * 60_000;
 
 export class Timeline {
@@ -64,6 +69,10 @@ export class Timeline {
 
   constructor(plan: Plan) {
     this.#plan = plan;
+  }
+
+  get seconds(): number {
+    return this.#plan.seconds;
   }
 
   wants(name: (typeof PHASES)[number]): boolean {
@@ -86,7 +95,10 @@ export const underLoad = async (
   plan: Plan & Load,
   act: (timeline: Timeline) => Promise<void>,
 ): Promise<Run> => {
-  const script = new URL('./generator.js', import.meta.url);
+  const script =
+    plan.clientsOf === undefined
+      ? new URL('./generator.js', import.meta.url)
+      : pathToFileURL(resolve(plan.clientsOf, 'dist/bench/tail/generator.js'));
   const generator = new Worker<Question, readonly Sample[]>(script);
   const timeline = new Timeline(plan);
   try {
@@ -104,6 +116,19 @@ export const underLoad = async (
   }
 };
 
+const pauseRepeatedly = async (
+  servers: Target['servers'],
+  index: number,
+  seconds: number,
+): Promise<void> => {
+  for (let ms = 0; ms < seconds * 1000; ms += PAUSE_EVERY_MS) {
+    servers.signal(index, 'SIGSTOP');
+    await sleep(PAUSE_MS);
+    servers.signal(index, 'SIGCONT');
+    await sleep(PAUSE_EVERY_MS - PAUSE_MS);
+  }
+};
+
 const runFaults = async (timeline: Timeline, target: Target): Promise<void> => {
   const { servers, beforeFault, healthy } = target;
   const recover = (): Promise<void> => healthy().then(() => timeline.pause(0.5));
@@ -111,6 +136,10 @@ const runFaults = async (timeline: Timeline, target: Target): Promise<void> => {
     servers.launch(VICTIM);
     return recover();
   };
+  if (timeline.wants('pauses')) {
+    await timeline.phase('pauses', () => pauseRepeatedly(servers, VICTIM, timeline.seconds));
+    await timeline.phase('own pauses', () => pauseRepeatedly(servers, 0, timeline.seconds));
+  }
   if (timeline.wants('restart')) {
     await beforeFault?.();
     await timeline.phase('restart', () => servers.end(VICTIM, 'SIGTERM').then(relaunch));

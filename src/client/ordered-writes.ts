@@ -157,7 +157,8 @@ export class OrderedWrites {
       try {
         if (write.type === 'put') {
           const value = bytesToSend(write.valueAt(writtenAtMs ?? nowMs));
-          await this.#writer.write(key, value, { ttlMs: write.ttlMs, ...options });
+          const isHedgeable = !isStrong && read.content === undefined;
+          await this.#writer.write(key, value, { ttlMs: write.ttlMs, isHedgeable, ...options });
         } else if (read.state === 'found' || !(isStrong || batch.every(isConditional))) {
           await this.#writer.write(key, 'tombstone', options);
         }

@@ -17,9 +17,9 @@ const OPEN_QUESTIONS: ReadonlySet<Ask['type']> = new Set([
 
 /** The facts whose text never holds a key. All other text is hidden, since errors quote keys. */
 const OPEN_FACTS: ReadonlySet<string> = new Set(
-  `acceptors acked acks actor answers asked candidates code command commands coordinators down
-   durable from hintFor holds node nodes objection of op outcome owners peer peers prepare purpose
-   refused request role site sites story suspect target votes want`.split(/\s+/),
+  `acceptors acked acks actor answers asked avoided candidates code command commands coordinators down
+   durable from hedgeFor hintFor holds node nodes objection of op outcome owners peer peers prepare
+   purpose refused request role site sites story suspect target votes want`.split(/\s+/),
 );
 
 /** The page needs these texts: the size of a put's value, and the type of a gossip message. */

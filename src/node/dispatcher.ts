@@ -16,6 +16,7 @@ type Dependencies = Pick<
   | 'admission'
   | 'replica'
   | 'coordinators'
+  | 'router'
   | 'takesPart'
   | 'features'
   | 'config'
@@ -49,7 +50,7 @@ export const dispatcher = (
 ): MessageHandler => {
   const { map, rounds, admission, replica, coordinators, takesPart, features, config, forwarded } =
     dependencies;
-  const { gate, state, store, trace } = dependencies;
+  const { gate, state, store, trace, router } = dependencies;
   const dispatch = (
     from: NodeId,
     message: PeerMessage,
@@ -104,6 +105,7 @@ export const dispatcher = (
   };
   // All checks of a message follow its wait for the disk (A22).
   return (from, message, reply) => {
+    router.hedges.heard(from);
     const key = keyOf(message);
     const segments = key === undefined ? undefined : segmentsReadBy(store, message);
     if (key === undefined || !gate.holds(key, segments !== undefined))

@@ -5,7 +5,7 @@
 import { kept, textIn } from '../core/base/bytes.ts';
 import { CONTEXT_BYTES_MAX } from '../core/record/context.ts';
 import { CoterieError } from '../core/base/errors.ts';
-import { hexOf } from '../core/base/ids.ts';
+import { hexOf, isNodeId } from '../core/base/ids.ts';
 import type { Key, PutId } from '../core/base/ids.ts';
 import { PACKED_BYTES_MAX } from '../core/base/row-keys.ts';
 import {
@@ -216,6 +216,9 @@ const readShared = (options: Options, into: Draft<GetRequest> | Draft<PutRequest
   }
   const scope = scopeIn(options);
   if (scope !== undefined) into.scope = scope;
+  const { hedge } = options;
+  if (isNodeId(hedge)) into.hedge = hedge;
+  else if (hedge !== undefined) throw badArgument('the option hedge', 'a node id', hedge);
   readTraceparent(options, into);
 };
 

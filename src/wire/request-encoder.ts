@@ -132,6 +132,7 @@ const setOptions = (
   if (scope !== undefined) options['scope'] = scope;
   if (mode !== undefined) options['lww'] = mode === 'last-write-wins';
   if (typed) options['typed'] = typed;
+  if (request.hedge !== undefined) options['hedge'] = request.hedge;
   if (traceparent !== undefined) options['traceparent'] = traceparent;
 };
 

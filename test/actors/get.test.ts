@@ -43,6 +43,7 @@ const coordinator = (r: number) => {
       tally: startRead([a!, b!, c!, d!], { r, strict: false }),
       ports: {
         read: (_request, _key, from, want) => log.push(`read ${from} ${want}`),
+        hedgeWon: (_request, silent) => log.push(`avoid ${silent.join()}`),
         repair: (_key, _record, to) => log.push(`repair ${to}`),
         reply: (_request, reply) => replies.push(reply),
       },
@@ -59,9 +60,10 @@ const coordinator = (r: number) => {
   const refuse = (node: unknown): void =>
     actor.send({ type: 'replica.refused', node: node as never });
   const lose = (node: unknown): void => actor.send({ type: 'replica.lost', node: node as never });
+  const hedge = (...among): void => actor.send({ type: 'hedge.due', among });
   /** What it asked since the last look. */
   const asked = (): readonly string[] => log.splice(0);
-  return { world, asked, replies, answer, lack, refuse, lose };
+  return { world, asked, replies, answer, lack, refuse, lose, hedge };
 };
 
 const valueIn = (reply: GetReply | undefined): unknown =>
@@ -277,6 +279,58 @@ gets('waits a while after its reply for one that is late, and then repairs witho
   assert.deepEqual(asked(), [], 'c may know more');
   world.advance(1);
   assert.deepEqual(asked(), ['repair b']);
+});
+
+gets('a hedge asks one more of the given owners, once, and reports whom it has overtaken', () => {
+  const { asked, answer, hedge, replies } = coordinator(2);
+  asked();
+  answer(a, record(1, 'whole'));
+  hedge(a, b);
+  assert.deepEqual(asked(), []);
+  hedge(a, b, d);
+  hedge(a, b, c);
+  assert.deepEqual(asked(), ['read d with-values']);
+  answer(d, record(1, 'whole'));
+  assert.deepEqual([asked(), replies.length], [['avoid b'], 1]);
+});
+
+gets('a hedge that loses has nobody avoided', () => {
+  const { asked, answer, hedge, replies } = coordinator(2);
+  hedge(c);
+  asked();
+  answer(a, record(1, 'whole'));
+  answer(b, record(1, 'withheld'));
+  assert.deepEqual([asked(), replies.length], [[], 1]);
+});
+
+gets('the node after a hedge is asked no sooner and no later than without the hedge', () => {
+  for (const [lost, steps] of [
+    [undefined, 2],
+    [c, 2],
+    [b, 1],
+  ]) {
+    const { world, asked, answer, hedge, lose } = coordinator(2);
+    answer(a, record(1, 'whole'));
+    hedge(c);
+    asked();
+    if (lost) lose(lost);
+    world.advance(steps * PATIENCE_MS - 1);
+    assert.deepEqual(asked(), []);
+    world.advance(1);
+    assert.deepEqual(asked(), ['read d with-values']);
+  }
+});
+
+gets('a newer value that is fetched after a hedge is awaited beyond the first patience', () => {
+  const { world, answer, hedge, replies } = coordinator(2);
+  answer(b, record(2, 'withheld'));
+  hedge(c);
+  answer(c, record(1, 'whole'));
+  world.advance(PATIENCE_MS);
+  answer(a, record(1, 'whole'));
+  assert.deepEqual(replies, []);
+  answer(b, record(2, 'whole'));
+  assert.deepEqual(valueIn(replies[0]), new Uint8Array([2]));
 });
 
 gets.run();

@@ -63,6 +63,7 @@ const coordinator = (
           );
         },
         sync: (_request, _put, to) => log.push(`sync ${to}`),
+        hedgeWon: (_request, silent) => log.push(`avoid ${silent.join()}`),
         keepHint: (_put, owner) => log.push(`hint ${owner}`),
         reply: (_request, reply) => replies.push(reply),
       },
@@ -337,6 +338,28 @@ puts('is buried as well once another has it in the place of an owner', () => {
     ack(d, false);
     assert.equal(isDone(), true, how);
   }
+});
+
+puts('a hedge has one more owner sync, and never the slow disk or a fallback', () => {
+  const { world, actor, log, ack, replies } = coordinator({ w: 2, dw: 1 });
+  actor.send(minted);
+  ack(b, false);
+  log.length = 0;
+  actor.send({ type: 'hedge.due', among: [a, b, c] });
+  actor.send({ type: 'hedge.due', among: [a, b, c] });
+  world.advance(199);
+  assert.deepEqual([log.splice(0), replies], [['sync b'], []]);
+  ack(b, true);
+  assert.deepEqual([log, replies[0]?.durable], [['avoid a'], ['b']]);
+});
+
+puts('a write that lacks acknowledgements is not hedged', () => {
+  const { actor, log, ack } = coordinator({ w: 3, dw: 1 });
+  actor.send(minted);
+  ack(b, false);
+  log.length = 0;
+  actor.send({ type: 'hedge.due', among: [a, b, c] });
+  assert.deepEqual(log, []);
 });
 
 puts.run();

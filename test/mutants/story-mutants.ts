@@ -691,9 +691,31 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     story: ['test/sim/latency', 'a flood of the client port'],
   },
   {
-    name: 'a read that waits five times as long before it hedges',
-    changes: [['actors/get', 'context.input.patienceMs', '5 * context.input.patienceMs']],
-    story: ['test/sim/latency', '3 nodes, 1000/s, frozen'],
+    name: 'a request that waits ten times as long before it hedges (D8)',
+    changes: [['src/core/load/hedging', 'DELAY_MS_MIN = 5', 'DELAY_MS_MIN = 50']],
+    story: ['test/sim/latency', '3 nodes, 50/s, pauses'],
+  },
+  {
+    name: 'a hedge that asks a fallback (D8)',
+    changes: [['actors/get', 'event.among.includes(node)', 'true']],
+    story: ['test/sim/hedge-stories', 'a hedge asks no fallback'],
+  },
+  {
+    name: "a client's hedge that degrades (D8)",
+    changes: [['src/client/transport/hedge', 'strictly(build())', 'build()']],
+    story: ['test/sim/hedge-stories', 'an isolated owner cannot win'],
+  },
+  {
+    name: 'the cancelled loser of a hedged put gets a dot (D8)',
+    changes: [
+      ['src/node/requests/replica/replica', 'put.deadline?.caller?.isCancelled?.()', 'false'],
+    ],
+    story: ['test/sim/hedge-stories', 'the loser of a hedged save'],
+  },
+  {
+    name: 'a client that avoids a frozen node, and leaves its watches there (D8)',
+    changes: [['src/client/transport/hedger', 'OVERDUE_MS = 1250', 'OVERDUE_MS = 1e9']],
+    story: ['test/sim/hedge-stories', 'a near cache leaves a frozen node'],
   },
   // A cancelled write has an unknown outcome, so seeds allow it to happen.
   {

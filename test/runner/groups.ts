@@ -120,6 +120,7 @@ const LONG: readonly string[] = [
   'sim/group-stories',
   'sim/line-stories',
   'sim/heavy-requests',
+  'sim/hedge-stories',
   'sim/late-delete-stories',
   'sim/late-write-stories',
   'sim/latency',

@@ -52,6 +52,7 @@ export const connectOn = (
     token: source,
     queueMax,
     coordination,
+    hedging = true,
     addresses: known,
     cluster,
     node,
@@ -70,9 +71,12 @@ export const connectOn = (
   const tokens = token instanceof Tokens ? token : undefined;
   const asked = { ...options, name, token, queueMax, pingEveryMs, addresses: known, cluster, node };
   const common = { sockets, ...parts, ...asked };
+  // A signed token has dots, and its subject would be charged for each hedge.
+  const isSigned = tokens !== undefined || (typeof token === 'string' && token.includes('.'));
+  const hedges = hedging && !isSigned && options.retriesMax !== 0;
   const transport =
     coordinator === 'server'
       ? new SocketTransport(addresses, common)
-      : new RingTransport(addresses, { ...common, md5, gets: coordinator });
+      : new RingTransport(addresses, { ...common, md5, gets: coordinator, hedging: hedges });
   return new Client(transport, { tokens, tracing, cachedKeysMax, ...parts }, options);
 };

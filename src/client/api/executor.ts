@@ -26,6 +26,7 @@ import { markedAs } from './call-gate.ts';
 import type { CallGate } from './call-gate.ts';
 import type { LoopPacer } from './loop-pacer.ts';
 import { OpenRequests } from './open-requests.ts';
+import type { NewGet, NewPut } from './requests.ts';
 import { Stamps } from './stamps.ts';
 
 export type ClientParts = {
@@ -55,7 +56,7 @@ export type Timed<Options extends OperationOptions = OperationOptions> = Options
 };
 export type RunMore = Pick<
   OperationPlan,
-  'part' | 'earlier' | 'tries' | 'isUnrepeatable' | 'key' | 'bytes'
+  'part' | 'earlier' | 'tries' | 'isUnrepeatable' | 'key' | 'bytes' | 'hedging'
 > & {
   /** The keys that the operation may change, in the order of the request's parts. */
   readonly writes?: readonly Key[] | undefined;
@@ -105,6 +106,8 @@ export class Executor {
   readonly #pacer: ClientParts['pacer'];
   readonly #gate: ClientParts['gate'];
   readonly #closers = new Set<() => void>();
+  /** Such a client reads its own writes only as long as it stays with one node. */
+  #hasWrittenToOne = false;
   #state: 'open' | 'closing' | 'closed' = 'open';
   #underWay = 0;
   #drained = (): void => undefined;
@@ -153,6 +156,18 @@ export class Executor {
   /** By what the nodes have told so far: false for every key until one has answered. */
   isStrong(key: Key): boolean {
     return this.#transport.isStrong?.(key) === true;
+  }
+
+  /** Call it for each put, so that a client that writes with W = 1 stops hedging (RULES D8). */
+  noteQuorum(w: number | undefined): void {
+    this.#hasWrittenToOne ||= w === 1;
+  }
+
+  /** Returns how a get or put may be hedged, and undefined if it must keep to its usual route. */
+  hedgingOf(request: NewGet | NewPut, mayHedge: boolean): RunMore['hedging'] {
+    if (this.#hasWrittenToOne || request.scope === 'all' || this.isStrong(request.key)) return;
+    if (request.type === 'put') return { kind: 'write', mayHedge };
+    return request.r === 1 ? undefined : { kind: 'read', mayHedge };
   }
 
   /** Checks and copies the options of an operation that begins now. */

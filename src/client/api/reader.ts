@@ -36,11 +36,12 @@ export class Reader {
     writes?: readonly Key[],
   ): Promise<Values> {
     const { key } = get;
+    const hedging = this.#executor.hedgingOf(get, true);
     for (let round = 1; ; round++) {
       const reply = await this.#executor.run(
         (timeoutMs) => ({ timeoutMs, ...get }),
         options,
-        round === 1 ? { key, earlier, writes } : { key },
+        round === 1 ? { key, earlier, writes, hedging } : { key, hedging },
       );
       const values = new Values(expected(reply, 'value'), key);
       if (this.notice(key, values) === 'fresh') return values;

@@ -2,6 +2,7 @@
 import { CoterieError } from '../../core/base/errors.ts';
 import { hexOf, putId } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import type { PutRequest } from '../../wire/client-messages.ts';
 import { contextsOf, textOfContext } from '../calls/inputs.ts';
 import type { Applied, PutOptions, WriteOptions } from '../calls/options.ts';
@@ -12,6 +13,11 @@ import type { KeptExpiry, NewPut } from './requests.ts';
 import type { Session } from './session.ts';
 import { ranked } from './stamps.ts';
 import type { Stamps } from './stamps.ts';
+
+/** Set by a writer whose readers ignore a stale sibling. Programs cannot give it as an option. */
+type Hedgeable = { readonly isHedgeable?: boolean };
+
+const HEDGED_BYTES_MAX = knob('hedging.putBytes', 16 * 1024, [1]);
 
 export class Writer {
   readonly #executor: Executor;
@@ -31,13 +37,17 @@ export class Writer {
   async write(
     key: Key,
     value: Uint8Array | 'tombstone',
-    options: Timed<WriteOptions & KeptExpiry>,
+    options: Timed<WriteOptions & KeptExpiry & Hedgeable>,
   ): Promise<Applied> {
     return this.put(this.newPut(key, value, options), options);
   }
 
   /** `earlier`: how a try before this one failed. */
-  async put(put: NewPut, options: Timed<PutOptions>, earlier?: CoterieError): Promise<Applied> {
+  async put(
+    put: NewPut,
+    options: Timed<PutOptions & Hedgeable>,
+    earlier?: CoterieError,
+  ): Promise<Applied> {
     try {
       return await this.#send(put, options, earlier);
     } catch (error) {
@@ -55,6 +65,7 @@ export class Writer {
   newPut(key: Key, value: Uint8Array | 'tombstone', options: WriteOptions): NewPut {
     const { context, w, dw, strict = false, lastWriteWins, traceparent } = options;
     const { ifAbsent, ifContext, scope } = options;
+    this.#executor.noteQuorum(w);
     const put: NewPut = {
       type: 'put',
       key,
@@ -85,10 +96,16 @@ export class Writer {
     return { timeoutMs, attempt, ...put };
   }
 
-  async #send(put: NewPut, options: Timed, earlier?: CoterieError): Promise<Applied> {
+  async #send(
+    put: NewPut,
+    options: Timed<PutOptions & Hedgeable>,
+    earlier?: CoterieError,
+  ): Promise<Applied> {
     const build: BuildRequest = (timeoutMs, attempt) => this.tryOf(put, timeoutMs, attempt);
     try {
-      const more = { key: put.key, earlier, writes: [put.key] };
+      const mayHedge = options.isHedgeable === true && put.value.length <= HEDGED_BYTES_MAX.value;
+      const hedging = this.#executor.hedgingOf(put, mayHedge);
+      const more = { key: put.key, earlier, writes: [put.key], hedging };
       return this.applied(put, await this.#executor.run(build, options, more));
     } finally {
       this.#stamps.forget(put);

@@ -68,6 +68,7 @@ const OF_CONNECT: Readonly<Record<keyof ConnectOptions, Expected>> = {
   ],
   queueMax: number(1),
   coordination: oneOf('server', 'owner', 'client'),
+  hedging: FLAG,
   addresses: oneOf('learnt', 'given'),
   cluster: TEXT,
   node: TEXT,

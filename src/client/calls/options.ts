@@ -212,6 +212,11 @@ export type ConnectOptions = ClientOptions & {
    * node coordinates. Everything else goes through one node.
    */
   readonly coordination?: 'server' | 'owner' | 'client' | undefined;
+  /**
+   * Whether a slow get, or a slow save of the session store or Keyv, is also sent to another owner,
+   * over a spare connection if necessary. Default: true.
+   */
+  readonly hedging?: boolean | undefined;
   /** `given`: uses only the addresses given, to ask one particular node. */
   readonly addresses?: 'learnt' | 'given' | undefined;
   /**

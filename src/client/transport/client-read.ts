@@ -26,6 +26,7 @@ import type {
 } from '../../wire/client-messages.ts';
 import { bundled } from './context-bundle.ts';
 import { GET_CHART } from './get-chart.ts';
+import type { Hedger } from './hedger.ts';
 import type { Answer } from './node-connection.ts';
 
 export type ClientReadParts = {
@@ -36,9 +37,8 @@ export type ClientReadParts = {
     request: HandledRequest,
     answered: (answer: Answer) => void,
   ) => object | undefined;
-  /** Whether an extra replica, beyond R, may be asked just for speed. */
-  readonly mayHedge: () => boolean;
-  readonly patienceMs: number;
+  /** Absent if the read must not be hedged. */
+  readonly hedger: Pick<Hedger, 'begin' | 'spend' | 'avoid' | 'isAvoided'> | undefined;
 };
 
 export type ClientRead = {
@@ -55,21 +55,24 @@ export const readFromReplicas = (
   done: (read: ClientRead | undefined) => void,
 ): { cancel(): void } => {
   const answers = new Map<NodeId, { context: Uint8Array; record: RecordOfKey | undefined }>();
-  let [asked, state]: [number, 'reading' | 'done'] = [0, 'reading'];
+  const { hedger } = parts;
+  const patienceMs = Math.min(PATIENCE_MS, Math.ceil(get.timeoutMs / 4));
+  let state: 'reading' | 'done' = 'reading';
+  const endTiming = hedger?.begin('read', patienceMs, () =>
+    hear({ type: 'hedge.due', among: candidates.filter((node) => !hedger.isAvoided(node)) }),
+  );
   const finish = (read: ClientRead | undefined): void => {
     if (state === 'done') return;
     state = 'done';
+    endTiming?.(read !== undefined);
     done(read);
   };
   const hear = (event: GetEvent): void => life.send(event);
   const refused = (node: NodeId): void => hear({ type: 'replica.refused', node });
   const ports: GetPorts = {
     read: (_, key, node, want) => {
-      asked += answers.has(node) ? 0 : 1;
-      const hedges = asked > get.r && answers.size < get.r;
       // Later, because the machine must record that it asked before it hears the refusal.
       const later = (task: () => void): void => void parts.clock.setTimeout(task, 0);
-      if (hedges && !parts.mayHedge()) return later(() => refused(node));
       const call = parts.ask(node, { type: 'replica-get', key, want }, (answer) => {
         const reply = answer.type === 'replied' ? answer.reply : undefined;
         if (reply?.type !== 'replica-is') return refused(node);
@@ -82,6 +85,8 @@ export const readFromReplicas = (
       });
       if (call === undefined) later(() => refused(node));
     },
+    hedge: () => hedger?.spend(),
+    hedgeWon: (_, silent) => silent.forEach((node) => hedger?.avoid(node)),
     // Clients never send records, so one owner is asked to read from all and repair.
     repair: (key, _, to) => {
       parts.ask(to, { type: 'repair', key, timeoutMs: get.timeoutMs }, () => undefined);
@@ -96,7 +101,7 @@ export const readFromReplicas = (
     // The replicas' limits are unknown here, and a longer record is no reason to repair.
     limits: UNLIMITED,
     timeoutMs: get.timeoutMs,
-    patienceMs: parts.patienceMs,
+    patienceMs,
     lingerMs: LINGER_MS,
   };
   const life = new LightLife(GET_CHART, input, parts.clock, {
@@ -107,11 +112,14 @@ export const readFromReplicas = (
   return {
     cancel: () => {
       state = 'done';
+      endTiming?.(false);
       life.stop();
     },
   };
 };
 
+/** The longest wait before one more replica is asked, whatever the hedging budget. */
+const PATIENCE_MS = 200;
 /** How long to wait for late answers, which only show who needs repair. */
 const LINGER_MS = 500;
 

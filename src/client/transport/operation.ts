@@ -2,7 +2,7 @@
  * One operation of a client: tries a request until it gets a final answer or the deadline passes,
  * and always knows what became of the write.
  *
- *   trying ──answer──▶ done         (after silence another node is tried as well)
+ *   trying ──answer──▶ done         (after silence another node is tried as well, see also hedge.ts)
  *    │  ▲ └─ lost, or a failure that may pass ─▶ resting (full jitter)
  *    │  └────────────────────────────────────────┘
  *    └─ deadline, signal, close ─▶ failed: refused if nothing was sent or every node that answered
@@ -17,11 +17,20 @@ import { CoterieError, needsDiskSpace } from '../../core/base/errors.ts';
 import type { ErrorDetails } from '../../core/base/errors.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { knob } from '../../core/base/knobs.ts';
+import type { HedgeKind } from '../../core/load/hedging.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
-import type { FinalReply, HandledRequest, PartReply } from '../../wire/client-messages.ts';
+import type {
+  FinalReply,
+  GetRequest,
+  HandledRequest,
+  PartReply,
+  PutRequest,
+} from '../../wire/client-messages.ts';
 import type { Events } from './events.ts';
+import { Hedge, strictly } from './hedge.ts';
+import type { Hedger } from './hedger.ts';
 import type { RetryBudget } from './restraint.ts';
 import type { Call, Ending, Transport } from './transport.ts';
 
@@ -55,6 +64,8 @@ export type OperationPlan = {
   readonly key?: Key;
   /** The size of the value that each try of a set carries. */
   readonly bytes?: number;
+  /** Set if this get or put of `key` may avoid a silent node, and says if it may also be hedged. */
+  readonly hedging?: { readonly kind: HedgeKind; readonly mayHedge: boolean } | undefined;
   /** Gets each answer to a request for many keys. */
   readonly part?: (part: PartReply) => void;
 };
@@ -103,6 +114,8 @@ type Try = {
   isSent: boolean;
   /** Whether it began while another was open. */
   readonly isSpeculative: boolean;
+  /** Whether it left its usual route to avoid a silent node. */
+  isDetour: boolean;
 };
 
 /** How a try fails that got no answer. */
@@ -130,6 +143,7 @@ class Operation {
   readonly #plan: OperationPlan;
   readonly #resolve: (reply: Answered) => void;
   readonly #reject: (error: CoterieError) => void;
+  readonly #hedger: Hedger | undefined;
   readonly #onAbort = (): void => this.#cancelled('cancelled by its caller');
   #state: 'trying' | 'resting' | 'done' = 'resting';
   /** Oldest first. */
@@ -139,6 +153,7 @@ class Operation {
   #silence: Timer | undefined;
   #silenceMs = 0;
   #hedgedBytes = 0;
+  #hedge: Hedge | undefined;
   /** Tries that left this process. */
   #sent = 0;
   #failures = 0;
@@ -160,6 +175,7 @@ class Operation {
   ) {
     this.#parts = parts;
     this.#plan = plan;
+    this.#hedger = plan.hedging && parts.transport.hedgerOf?.(plan.hedging.kind);
     if (plan.earlier?.outcome === 'unknown') this.#unknown = plan.earlier;
     this.#resolve = resolve;
     this.#reject = reject;
@@ -174,7 +190,7 @@ class Operation {
     this.#deadline = this.#parts.clock.setTimeout(() => this.#late(), leftMs * WORTHWHILE);
     this.#silenceMs = Math.max(SILENCE_MS_MIN, Math.floor(leftMs * SILENCE));
     // If no node answered the earlier try, ask another at once.
-    if (earlier === undefined || UNANSWERED.includes(earlier.code)) this.#try();
+    if (earlier === undefined || UNANSWERED.includes(earlier.code)) this.#tryFirst();
     else this.#failed(earlier);
   }
 
@@ -187,13 +203,34 @@ class Operation {
     return this.#open.some(({ isSent }) => isSent);
   }
 
-  /** `avoided`: the nodes of the tries that stay open, or those without disk space. */
-  #try(avoided?: readonly NodeId[]): void {
+  #newTry(): Try {
+    const isSpeculative = this.#open.length > 0;
+    const one: Try = { call: undefined, isSent: false, isSpeculative, isDetour: false };
     this.#state = 'trying';
+    this.#open = [...this.#open, one];
+    return one;
+  }
+
+  /** Takes a detour if the usual route leads to an avoided node, and another owner can be asked. */
+  #tryFirst(): void {
+    const one = this.#newTry();
+    const { key } = this.#plan;
+    const silent = this.#hedger?.blockerOf(key!);
+    if (silent !== undefined) {
+      const build = (): GetRequest | PutRequest => {
+        const request = this.#build(one) as GetRequest | PutRequest;
+        return request.type === 'get' ? strictly(request) : request;
+      };
+      one.call = this.#hedger!.askOther(key!, silent, build, (it) => this.#ended(one, it));
+      one.isDetour = one.call !== undefined;
+    }
+    if (!one.isDetour) this.#try(undefined, one);
+  }
+
+  /** `avoided`: the nodes of the tries that stay open, or those without disk space. */
+  #try(avoided?: readonly NodeId[], one = this.#newTry()): void {
     const { transport } = this.#parts;
     const { part, key } = this.#plan;
-    const one: Try = { call: undefined, isSent: false, isSpeculative: this.#open.length > 0 };
-    this.#open = [...this.#open, one];
     one.call = transport.request(
       () => this.#build(one),
       (ending) => this.#ended(one, ending),
@@ -208,17 +245,36 @@ class Operation {
   }
 
   #build(one: Try): HandledRequest {
-    const leftMs = this.#leftMs();
-    const timeoutMs = Math.floor(leftMs - Math.min(MARGIN_MS_MAX, leftMs / 10));
     this.#sent += 1;
     // If all earlier tries were refused, nothing is written: this still counts as the first try,
     // which may replace (A8).
-    const isFirst = this.#unknown === undefined && !this.#isAwaited;
+    const isFirst = this.#unknown === undefined && !this.#isAwaited && !this.#hedge?.mayHaveWritten;
     one.isSent = true;
-    const request = this.#plan.build(Math.max(1, timeoutMs), isFirst ? 1 : Math.max(2, this.#sent));
+    const request = this.#request(isFirst ? 1 : Math.max(2, this.#sent));
     this.#hasId = 'putId' in request;
     if (this.#hasId || FOR_ANY_NODE.includes(request.type)) this.#awaitSilence();
+    if (this.#sent === 1) this.#awaitHedge(one);
     return request;
+  }
+
+  #request(attempt: number): HandledRequest {
+    const leftMs = this.#leftMs();
+    const timeoutMs = Math.floor(leftMs - Math.min(MARGIN_MS_MAX, leftMs / 10));
+    return this.#plan.build(Math.max(1, timeoutMs), attempt);
+  }
+
+  #awaitHedge(first: Try): void {
+    const { key, hedging } = this.#plan;
+    // A client learns the strong prefixes when it connects, so they are known only now.
+    if (!this.#hedger || !hedging?.mayHedge || this.#parts.transport.isStrong?.(key!)) return;
+    this.#hedge = new Hedge(this.#hedger, {
+      kind: hedging.kind,
+      key: key!,
+      secondStepMs: this.#silenceMs,
+      silent: () => (this.#open.includes(first) ? first.call?.asked?.()[0] : undefined),
+      build: () => this.#request(2) as GetRequest | PutRequest,
+      won: (reply) => this.#succeed(reply, 'unwanted'),
+    });
   }
 
   #awaitSilence(ms = this.#silenceMs): void {
@@ -255,16 +311,17 @@ class Operation {
     if (ending.type === 'replied' && ending.reply.type !== 'failed') {
       if (this.#budgeted || one.isSpeculative) this.#parts.budget.giveBack();
       // The nodes of tries that began later than the one that was served are not to blame.
-      this.#stop(one.isSpeculative ? undefined : 'unwanted');
-      return this.#resolve(ending.reply);
+      return this.#succeed(ending.reply, one.isSpeculative ? undefined : 'unwanted');
     }
     let error = errorOf(one, ending);
     // This copy of a set wrote nothing, so it counts as a first copy unless another may have (T7).
     if (error?.details['unwritten'] === true && this.#unknown === undefined)
       error = new CoterieError('CONDITION_NOT_MET', 'the set cannot be written under its stamp');
     if (error?.details['agreed'] === true) return this.#fail(error);
-    if (error !== undefined) this.#last = error;
     if (error?.outcome === 'unknown') this.#unknown = error;
+    // A detour is no retry, so the usual route still gets its try, at once and for free.
+    if (one.isDetour && !this.#isAwaited) return this.#open.length > 0 ? undefined : this.#try();
+    if (error !== undefined && !one.isDetour) this.#last = error;
     if (this.#isAwaited) {
       if (error?.retryable === false) this.#endSilence();
       else
@@ -394,10 +451,20 @@ class Operation {
     return new CoterieError(error.code, error.message, details, error.cause);
   }
 
+  #succeed(reply: Answered, why: 'unwanted' | undefined): void {
+    this.#hedge?.end(true);
+    this.#stop(why);
+    this.#resolve(reply);
+  }
+
   #fail(error: CoterieError): void {
     if (this.#state === 'done') return;
+    this.#hedge?.end(false);
     this.#stop();
-    this.#reject(error);
+    const { code, message, details, cause, outcome } = error;
+    const isKnown = outcome === 'unknown' || !this.#hedge?.mayHaveWritten;
+    const unknown = { ...details, outcome: 'unknown' };
+    this.#reject(isKnown ? error : new CoterieError(code, message, unknown, cause));
   }
 
   #stop(why?: 'unwanted'): void {

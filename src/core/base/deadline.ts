@@ -29,6 +29,8 @@ export type Caller = {
   readonly isRedis?: boolean;
   /** Returns why the request must not begin any more, such as that it was cancelled. */
   readonly refusal?: () => CoterieError | undefined;
+  /** Returns whether the client has sent CANCEL. Closing the connection does not count. */
+  readonly isCancelled?: () => boolean;
 };
 
 /** A write begins only with this share of its timeout left, or this many ms if that is less. */

@@ -192,6 +192,19 @@ export const toSync = (tally: WriteTally): readonly NodeId[] => {
   return next.length === 0 ? some : thoseFirst(next, some);
 };
 
+/** The nodes that a hedge may ask to sync: none unless the write lacks only durable copies (D8). */
+export const toHedge = (tally: WriteTally): readonly NodeId[] =>
+  counted(tally, tally.acked) < tally.w
+    ? NOBODY
+    : toSync(tally).filter((it) => !isScribe(tally, it));
+
+/** The nodes that were asked for a durable copy at the start, and still owe it. */
+export const slowScribes = (tally: WriteTally): readonly NodeId[] =>
+  tally.scribes.filter(
+    (node) =>
+      isScribe(tally, node) && !tally.durable.includes(node) && !tally.refused.includes(node),
+  );
+
 /** The first `dw` scribes that count, and the next newcomer, make the write durable at once. */
 export const isScribe = (tally: WriteTally, node: NodeId): boolean => {
   let left = tally.dw;

@@ -77,6 +77,10 @@ export const askNext = (tally: ReadTally, count: number): ReadTally => {
   };
 };
 
+/** Asks `node` out of turn. It must be a candidate. */
+export const askNow = (tally: ReadTally, node: NodeId): ReadTally =>
+  askNext({ ...tally, candidates: [node, ...tally.candidates.filter((it) => it !== node)] }, 1);
+
 /** Records an answer; it replaces an earlier one of the same node (values after a header). */
 export const recordAnswer = (
   tally: ReadTally,

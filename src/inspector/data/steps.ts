@@ -150,7 +150,8 @@ export const stepsOf = (
     if (type === 'born') {
       if (entry === undefined) {
         entry = node;
-        steps.push({ ...base, ...shown, kind: 'arrow', from: CLIENT, to: node, label: what });
+        const label = facts?.['hedgeFor'] === undefined ? what : `${what} · hedged`;
+        steps.push({ ...base, ...shown, kind: 'arrow', from: CLIENT, to: node, label });
       }
       if (refused.has(actor)) continue;
       steps.push({ ...base, ...shown, kind: 'born', label: `${what} coordinator` });

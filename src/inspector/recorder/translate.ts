@@ -213,6 +213,10 @@ const callParts = (name: string, given: readonly unknown[]): CallParts => {
     case 'sync':
     case 'forward':
       return [name, String(given[2]), undefined];
+    case 'hedge':
+      return ['hedge', undefined, { target: String(given[1]) }];
+    case 'hedgeWon':
+      return ['hedge won', undefined, { avoided: given[1] as readonly string[] }];
     case 'submit':
       return ['operate', String(given[1]), undefined];
     case 'read':
@@ -253,6 +257,7 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
     readonly put?: {
       readonly key: Key;
       readonly value?: Uint8Array | string;
+      readonly hedge?: string;
     };
     readonly operation?: Asked;
     readonly asked?: { readonly command?: Asked };
@@ -263,6 +268,7 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
   };
   const { commands } = operation ?? asked?.command ?? {};
   const one = put?.key ?? key;
+  const hedgeFor = put?.hedge ?? (input as { readonly hedge?: string }).hedge;
   const shown = one === undefined ? `partition ${partition}` : showKey(one) || '(next epoch)';
   const slots = tally?.['slots'] as readonly { readonly owner: string }[] | undefined;
   const candidates = tally?.['candidates'] as readonly string[] | undefined;
@@ -272,6 +278,7 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
       key: shown,
       ...(put?.value === undefined ? {} : { value: valueText(put.value) }),
       ...(commands === undefined ? {} : { commands: namesOf(commands) }),
+      ...(hedgeFor === undefined ? {} : { hedgeFor }),
       ...(batchOf === undefined ? {} : { batchOf }),
       ...(slots === undefined ? {} : { owners: slots.map(({ owner }) => owner) }),
       ...(candidates === undefined ? {} : { candidates }),

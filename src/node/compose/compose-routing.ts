@@ -51,6 +51,7 @@ export const composeRouting = (
     send,
     readRepairs,
     minted: relay,
+    synced: (node) => router.hedges.synced(node),
     madeDurable: (key) => {
       for (const owner of ring.ownersOf(key)) {
         if (owner === self) continue;
@@ -58,7 +59,7 @@ export const composeRouting = (
       }
     },
   });
-  const router = new Router({
+  const router: Router = new Router({
     self,
     clock,
     trace,

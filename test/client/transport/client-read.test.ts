@@ -43,8 +43,6 @@ const read = (records: readonly RecordOfKey[]) => {
   let result: ClientRead | undefined;
   const parts = {
     clock: new LifeClock(world),
-    mayHedge: () => false,
-    patienceMs: 100,
     ask: (node: string, request: HandledRequest, answered: (answer: never) => void) => {
       asked.push(request.type);
       if (request.type !== 'replica-get') return {};
@@ -87,25 +85,28 @@ const silentRead = (unsent: readonly string[]) => {
   const results: (ClientRead | undefined)[] = [];
   const parts = {
     clock: new LifeClock(world),
-    mayHedge: () => false,
-    patienceMs: 100,
     ask: (node: string) => (unsent.includes(node) ? undefined : {}),
   };
   const { cancel } = readFromReplicas(parts, GET, NODES, (result) => void results.push(result));
   return { world, results, cancel };
 };
 
-reads('a replica more than R is asked for speed only as long as that is allowed', () => {
-  for (const mayHedge of [true, false]) {
+reads('a replica more than R is asked when a hedge is due, and else after 200 ms', () => {
+  for (const isDue of [true, false]) {
     const world = new WorldClock();
     const asked: string[] = [];
+    let spent = 0;
+    const begin = (_kind, _untilMs, hedge) => void (isDue && world.schedule(hedge, 5));
     const parts = {
-      ...{ clock: new LifeClock(world), mayHedge: () => mayHedge, patienceMs: 100 },
+      clock: new LifeClock(world),
+      hedger: { begin, spend: () => spent++, isAvoided: () => false },
       ask: (node: string) => ({ count: asked.push(node) }),
     };
     readFromReplicas(parts, { ...GET, r: 1 }, NODES, () => undefined);
-    world.advance(2 * GET.timeoutMs);
-    assert.deepEqual(asked, mayHedge ? NODES : NODES.slice(0, 1));
+    world.advance(199);
+    assert.deepEqual([asked, spent], isDue ? [NODES, 1] : [NODES.slice(0, 1), 0]);
+    world.advance(1);
+    assert.deepEqual(asked, NODES);
   }
 });
 

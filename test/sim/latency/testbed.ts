@@ -3,8 +3,10 @@ import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../../src/adapters/node-digest.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { connectOn } from '../../../src/client/api/connect.ts';
+import type { ConnectOptions } from '../../../src/client/calls/options.ts';
 import type { Sockets } from '../../../src/client/transport/node-connection.ts';
 import { nodeSockets } from '../../../src/client/transport/node-socket.ts';
+import type { Config } from '../../../src/node/runtime/config/config.ts';
 import { writeLogLimitsOf } from '../../../src/node/storage/log/write-log.ts';
 import { LifeClock } from '../../../src/sim/runtime/clock.ts';
 import { World } from '../../../src/sim/world/world.ts';
@@ -16,6 +18,7 @@ export type Machines = {
   readonly nodes: number;
   /** Slower machines are overloaded by fewer requests, which take less real time to simulate. */
   readonly slowdown: number;
+  readonly config?: Partial<Config>;
 };
 
 const PARTITIONS = 64;
@@ -32,11 +35,11 @@ export class Testbed {
   readonly #cpus: ReadonlyMap<Host, Cpu>;
   #clients = 0;
 
-  constructor(seed: number, { nodes, slowdown }: Machines) {
+  constructor(seed: number, { nodes, slowdown, config = {} }: Machines) {
     // The world passes all fields of `access` to each node that it starts.
     const access = {};
     const storage = { partitions: PARTITIONS, writeLog: writeLogLimitsOf() };
-    const world = new World({ seed, nodes, digest: nodeDigest, access, ...storage });
+    const world = new World({ seed, nodes, config, digest: nodeDigest, access, ...storage });
     const { clock, hosts, network } = world;
     this.world = world;
     this.#cpus = new Map(hosts.map((host) => [host, new Cpu(clock, host, slowdown)]));
@@ -53,15 +56,15 @@ export class Testbed {
     clock.advance(STARTUP_MS);
   }
 
-  /** Returns a client with default options, on a machine of its own whose work takes no time. */
-  connect(seedHost: Host): Client {
+  /** Returns a client on a machine of its own whose work takes no time. */
+  connect(seedHost: Host, options: ConnectOptions = {}): Client {
     const { world } = this;
     const name = `client${++this.#clients}:1`;
     const links = world.network.linksOf(name);
     const sockets: Sockets = { dial: (address, events) => links.dial(address, 'client', events) };
     const ports = { sockets, clock: new LifeClock(world.clock), random: world.random(name) };
     const platform = { ...ports, md5: nodeDigest.md5, coordination: 'owner' } as const;
-    return connectOn({ pingEveryMs: PING_MS, ...platform }, seedHost.address, {});
+    return connectOn({ pingEveryMs: PING_MS, ...platform }, seedHost.address, options);
   }
 
   redisAt(host: Host): RedisPool {

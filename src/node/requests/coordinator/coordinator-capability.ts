@@ -6,6 +6,8 @@ import type { Capability, NodeBasics } from '../../runtime/capability/capability
 import { roleOn } from '../../runtime/capability/client-requests.ts';
 import { one, total } from '../../runtime/telemetry/metric-kinds.ts';
 import { OverloadReport } from '../../runtime/telemetry/overload-report.ts';
+import { ClientHedges } from './client-hedges.ts';
+import type { ClientHedgesDependencies } from './client-hedges.ts';
 import type { CoordinatorPorts } from './coordinator-ports.ts';
 import type { ReadRepairs } from './read-repairs.ts';
 import { recordRequests } from './record-requests.ts';
@@ -13,15 +15,14 @@ import type { RecordRequestsDependencies } from './record-requests.ts';
 import { siteRefusal, stateRefusal } from './refusals.ts';
 import { Scans, featureOfScan } from './scans.ts';
 import type { ScansParts } from './scans.ts';
-import type { WaitingLine } from './waiting-line.ts';
 
 type Dependencies = Pick<NodeBasics, 'state' | 'takesPart' | 'clock' | 'trace' | 'meters'> &
   RecordRequestsDependencies &
+  ClientHedgesDependencies &
   Omit<ScansParts, 'readingModeOf'> & {
     readonly coordinators: CoordinatorPorts;
     readonly readRepairs: ReadRepairs;
     readonly stalls: DeadlineClock;
-    readonly line: WaitingLine;
   };
 
 export const coordinator = (dependencies: Dependencies): Capability => {
@@ -29,7 +30,13 @@ export const coordinator = (dependencies: Dependencies): Capability => {
     dependencies;
   const scans = new Scans({ ...dependencies, readingModeOf: (key) => router.readingModeOf(key) });
   const overload = new OverloadReport(dependencies);
+  const clientHedges = new ClientHedges(dependencies);
   return {
+    intercept: (request, answer) => {
+      const refusal = clientHedges.refusalOf(request);
+      if (refusal !== undefined) answer(refusal);
+      return refusal !== undefined;
+    },
     requests: {
       ...recordRequests(dependencies),
       scan: {
@@ -60,6 +67,7 @@ export const coordinator = (dependencies: Dependencies): Capability => {
     on: {
       peerLost: (node) => nursery.deliverToAll({ type: 'replica.lost', node }),
       stopping: () => dependencies.line.releaseAll(),
+      stopped: () => router.hedges.stop(),
       housekeeping: () => overload.sample(dependencies.meters.overloaded, dependencies.line.size),
     },
     notes: () => [overload.note()],
@@ -93,6 +101,8 @@ export const coordinator = (dependencies: Dependencies): Capability => {
           'Gets and puts that shared a read or a replication in a batch.',
           router.batchCounts.requests,
         ),
+        ...router.hedges.metrics(),
+        clientHedges.metric(),
         total(
           'coterie_read_repairs_total',
           'Read repairs: records sent to replicas that a read found stale.',

@@ -39,6 +39,8 @@ export type CoordinatorPortsParts = {
   readonly send: (to: NodeId, message: ReplicaRequest | Forwarding) => void;
   /** A strict write of `key` is on this node's disk: the other owners must hear how far that disk is. */
   readonly madeDurable: (key: Key) => void;
+  /** `node`, which may be this one, has acknowledged a write as durable. */
+  readonly synced: (node: NodeId) => void;
   /** A put has its dot, and its record is on its way to the owners in this site. */
   readonly minted: (request: RequestId, put: WriteId, minted: Minted) => void;
 };
@@ -181,6 +183,7 @@ export class CoordinatorPorts {
     const { nursery } = this.#parts;
     switch (reply.type) {
       case 'written':
+        if (reply.durable) this.#parts.synced(node);
         nursery.deliver(reply.request, { type: 'replica.acked', node, durable: reply.durable });
         return;
       case 'refused':

@@ -99,6 +99,12 @@ export class Throttle {
     );
   }
 
+  /** Whether the node is full or its last look was late. Asking is no demand for room. */
+  get isBusy(): boolean {
+    const { config, waiting } = this.#parts;
+    return waiting() >= this.#room || this.#lateMs > config.throttle.lateMs;
+  }
+
   /** Whether one more request would be too many. Asking counts as demand for room. */
   isFull(headroom: number): boolean {
     const waiting = this.#parts.waiting();

@@ -1,0 +1,145 @@
+/**
+ * What a client's operations share for hedging (RULES D8): the policy, the nodes to avoid, and the
+ * way to another owner of a key.
+ */
+import type { Key, NodeId } from '../../core/base/ids.ts';
+import { HEDGES_PERCENT_MAX, HedgeBudget } from '../../core/load/hedging.ts';
+import type { HedgeKind } from '../../core/load/hedging.ts';
+import { HedgeQueue } from '../../host/hedge-queue.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { GetRequest, PutRequest } from '../../wire/client-messages.ts';
+import type { NodeConnection } from './node-connection.ts';
+import type { Call, Ending } from './transport.ts';
+
+export type HedgerParts = {
+  readonly clock: Clock;
+  /** The nodes to which a request for `key` would go, if none were avoided. */
+  readonly usualNodesOf: (key: Key) => readonly NodeId[];
+  /** The connections to owners of `key` that can take a request now. */
+  readonly connectionsTo: (key: Key) => readonly NodeConnection[];
+  /** Called when a node has been avoided for so long that the client should leave it. */
+  readonly overdue: () => void;
+};
+
+/** Call it when the request ends. */
+export type EndTiming = (isServed: boolean) => void;
+
+type Avoided = { readonly sinceMs: number; timer: Timer; state: 'silent' | 'overdue' | 'heard' };
+
+/** As long as a request with the default timeout waits before its speculative retry. */
+const OVERDUE_MS = 1250;
+/** A node that stood still for this long may refuse the writes that it reads next (RULES A17). */
+const STALL_MS = 1000;
+const CATCH_UP_MS = 200;
+
+export class Hedger {
+  readonly #parts: HedgerParts;
+  readonly #budget = new HedgeBudget('empty');
+  readonly #queues: Readonly<Record<HedgeKind, HedgeQueue<() => void>>>;
+  readonly #avoided = new Map<NodeId, Avoided>();
+  #requests = 0;
+  #isStopped = false;
+
+  constructor(parts: HedgerParts) {
+    this.#parts = parts;
+    const queue = (): HedgeQueue<() => void> =>
+      new HedgeQueue({
+        clock: parts.clock,
+        coldMs: Infinity,
+        mayHedge: () => !this.#budget.isEmpty,
+        hedge: (hedge) => hedge(),
+      });
+    this.#queues = { read: queue(), write: queue() };
+  }
+
+  /** The number of requests so far that could have been hedged. */
+  get requests(): number {
+    return this.#requests;
+  }
+
+  /** Times a request that was just sent, and calls `hedge` if a hedge is due before `secondStepMs`. */
+  begin(kind: HedgeKind, secondStepMs: number, hedge: () => void): EndTiming {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const queue = this.#queues[kind];
+    this.#requests += 1;
+    this.#budget.earn(HEDGES_PERCENT_MAX, nowMs);
+    const entry = queue.begin(hedge, secondStepMs, nowMs);
+    return (isServed) => queue.end(entry, isServed);
+  }
+
+  /** Call it for each hedge that is sent. */
+  spend(): void {
+    this.#budget.spend();
+  }
+
+  /** Sends a request to another owner of `key` than `silent` at once, or returns undefined. */
+  askOther(
+    key: Key,
+    silent: NodeId,
+    build: () => GetRequest | PutRequest,
+    ended: (ending: Ending) => void,
+  ): Call | undefined {
+    const connection = this.#parts
+      .connectionsTo(key)
+      .find(({ node }) => node !== silent && !this.isAvoided(node!));
+    if (connection === undefined || this.#isStopped) return undefined;
+    const asked = connection.ask({ ...build(), hedge: silent }, (answer) => {
+      if (answer.type !== 'part') ended(this.#isStopped ? { type: 'closed' } : answer);
+    });
+    return { cancel: () => void asked.cancel(), asked: () => [connection.node!] };
+  }
+
+  /** Returns an avoided node if a request for `key` would otherwise have to go to one. */
+  blockerOf(key: Key): NodeId | undefined {
+    if (this.#avoided.size === 0) return undefined;
+    const usual = this.#parts.usualNodesOf(key);
+    return usual.every((node) => this.isAvoided(node)) ? usual[0] : undefined;
+  }
+
+  /** Returns `nodes` without the avoided ones, unless none would be left. */
+  preferred(nodes: readonly NodeId[]): readonly NodeId[] {
+    if (this.#avoided.size === 0) return nodes;
+    const others = nodes.filter((node) => !this.isAvoided(node));
+    return others.length === 0 ? nodes : others;
+  }
+
+  isAvoided(node: NodeId): boolean {
+    return this.#avoided.has(node);
+  }
+
+  isOverdue(node: NodeId): boolean {
+    return this.#avoided.get(node)?.state === 'overdue';
+  }
+
+  /** `node` has lost against a hedge. It still owes an answer, which will end the avoidance. */
+  avoid(node: NodeId): void {
+    if (this.#avoided.has(node) || this.#isStopped) return;
+    const { clock, overdue } = this.#parts;
+    const timer = clock.setTimeout(() => {
+      avoided.state = 'overdue';
+      overdue();
+    }, OVERDUE_MS);
+    const avoided: Avoided = { sinceMs: clock.monotonicMs(), timer, state: 'silent' };
+    this.#avoided.set(node, avoided);
+  }
+
+  /** Call it for each frame from `node`, and when a connection to it ends. */
+  readonly heard = (node: NodeId): void => {
+    const avoided = this.#avoided.size === 0 ? undefined : this.#avoided.get(node);
+    if (avoided === undefined || avoided.state === 'heard') return;
+    const { clock } = this.#parts;
+    const forget = (): void => void this.#avoided.delete(node);
+    clock.clearTimeout(avoided.timer);
+    if (clock.monotonicMs() - avoided.sinceMs < STALL_MS) return forget();
+    avoided.state = 'heard';
+    avoided.timer = clock.setTimeout(forget, CATCH_UP_MS);
+  };
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#queues.read.stop();
+    this.#queues.write.stop();
+    for (const { timer } of this.#avoided.values()) this.#parts.clock.clearTimeout(timer);
+    this.#avoided.clear();
+  }
+}
