@@ -723,8 +723,8 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [
       [
         'src/node/clients/client-api/client-session',
-        '{ connection: this, refusal }',
-        '{ connection: this }',
+        '{ connection: this, refusal,',
+        '{ connection: this,',
       ],
     ],
     story: ['test/sim/line-stories', 'its connection closes'],

@@ -181,7 +181,7 @@ stories('with no delay, under pauses and partitions, a writer reads its last wri
 
 const readsOwnWrites = async ({ testbed, world, hosts, client }) => {
   const random = world.random('story');
-  let isOver = false;
+  const faults = { areOver: false };
   const strike = async () => {
     for (let i = 0; i < 12; i++) {
       const host = hosts[random.integer(3)];
@@ -190,10 +190,10 @@ const readsOwnWrites = async ({ testbed, world, hosts, client }) => {
       await testbed.sleep(400);
       mend();
     }
-    isOver = true;
+    faults.areOver = true;
   };
   const write = async (key) => {
-    for (let n = 1; !isOver; n++) {
+    for (let n = 1; !faults.areOver; n++) {
       const text = n % 5 === 0 ? undefined : String(n);
       await (text
         ? save(client, key, text)

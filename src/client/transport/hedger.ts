@@ -9,7 +9,12 @@ import { HedgeQueue } from '../../host/hedge-queue.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { GetRequest, PutRequest } from '../../wire/client-messages.ts';
 import type { NodeConnection } from './node-connection.ts';
-import type { Call, Ending } from './transport.ts';
+import type { Call, Ending, Transport } from './transport.ts';
+
+export type HedgingTransport = Transport & {
+  /** Returns undefined if operations must not hedge this kind of request. */
+  hedgerOf?(kind: HedgeKind): Hedger | undefined;
+};
 
 export type HedgerParts = {
   readonly clock: Clock;

@@ -30,12 +30,12 @@ import type {
 } from '../../wire/client-messages.ts';
 import type { Events } from './events.ts';
 import { Hedge, strictly } from './hedge.ts';
-import type { Hedger } from './hedger.ts';
+import type { Hedger, HedgingTransport } from './hedger.ts';
 import type { RetryBudget } from './restraint.ts';
-import type { Call, Ending, Transport } from './transport.ts';
+import type { Call, Ending } from './transport.ts';
 
 export type OperationParts = {
-  readonly transport: Transport;
+  readonly transport: HedgingTransport;
   readonly clock: Clock;
   readonly random: Random;
   readonly budget: RetryBudget;

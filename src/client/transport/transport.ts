@@ -1,8 +1,6 @@
 /** How a client's requests reach a store: over a socket, or by a call in the same process. */
 import type { Key, NodeId } from '../../core/base/ids.ts';
-import type { HedgeKind } from '../../core/load/hedging.ts';
 import type { FinalReply, HandledRequest, PartReply } from '../../wire/client-messages.ts';
-import type { Hedger } from './hedger.ts';
 
 /** How one try of a request ended. */
 export type Ending =
@@ -36,8 +34,6 @@ export type Transport = {
     key?: Key,
     silent?: readonly NodeId[],
   ): Call;
-  /** Returns what an operation needs to hedge this kind of request, unless it must not (RULES D8). */
-  hedgerOf?(kind: HedgeKind): Hedger | undefined;
   /** Whether a request for `key` could be sent now to an owner that is not among `asked`. */
   hasOtherOwner?(key: Key, asked: readonly NodeId[]): boolean;
   /** Why nothing can be sent, in words; undefined if requests only wait for their turn. */

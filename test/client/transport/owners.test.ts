@@ -257,13 +257,15 @@ owners('has one node read what the client cannot read from the replicas itself',
 });
 
 owners(
-  'a slow replica makes a client ask another for twenty reads at once, not for all',
+  'a client that coordinates its reads and does not hedge asks another replica after 200 ms',
   async () => {
     const { store, side, clock } = await acquainted([1, 2], 'client');
     const before = side('c').heard.length;
     const readings = Array.from({ length: 30 }, () => errorOf(store.get('cart', { r: 1 })));
-    await clock.advance(200);
-    assert.equal(side('c').heard.length - before, 20);
+    await clock.advance(199);
+    assert.equal(side('c').heard.length - before, 0);
+    await clock.advance(1);
+    assert.equal(side('c').heard.length - before, 30);
     await store.close('now');
     await Promise.all(readings);
   },

@@ -125,6 +125,7 @@ ports('peers are told of each strict put once it is on this disk, and of no othe
     replica: { mint: () => ({ type: 'minted' }) },
     store: { whenDurable: (_: Key, task: () => void) => commits.push(task) },
     minted: () => undefined,
+    synced: () => undefined,
     madeDurable: (key: Key) => told.push(key),
   } as unknown as CoordinatorPortsParts);
   for (const [text, strict] of [
