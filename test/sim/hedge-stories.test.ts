@@ -156,6 +156,21 @@ stories('the loser of a hedged save undoes no DEL, even after its id is forgotte
   });
 });
 
+stories(
+  'an increment goes to its silent first owner for half a second, then to another',
+  async () => {
+    await withClient({ nodes: 5 }, async ({ testbed, world, hosts, client }) => {
+      const first = world.hostOf(hosts[0].node.ringView.ownersOf(keyOfText('n'))[0]);
+      first.clock.pause(20_000);
+      for (let i = 0; i < 20; i++) await client.get('n');
+      const early = client.increment('n').catch(({ outcome }) => outcome);
+      await testbed.sleep(600);
+      assert.equal(await client.increment('n'), 1);
+      assert.equal(await early, 'unknown');
+    });
+  },
+);
+
 stories('a near cache leaves a frozen node with its client, and sees a logout', async () => {
   await withClient({}, async ({ testbed, hosts, client }) => {
     const cache = client.nearCache();

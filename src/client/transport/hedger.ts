@@ -31,6 +31,8 @@ export type EndTiming = (isServed: boolean) => void;
 
 type Avoided = { readonly sinceMs: number; timer: Timer; state: 'silent' | 'overdue' | 'heard' };
 
+/** Longer than an everyday pause. */
+const FROZEN_MS = 500;
 /** As long as a request with the default timeout waits before its speculative retry. */
 const OVERDUE_MS = 1250;
 /** A node that stood still for this long may refuse the writes that it reads next (RULES A17). */
@@ -110,6 +112,12 @@ export class Hedger {
 
   isAvoided(node: NodeId): boolean {
     return this.#avoided.has(node);
+  }
+
+  /** Hedges open no circuit breaker, so this keeps even operations away from such a node. */
+  isFrozen(node: NodeId): boolean {
+    const avoided = this.#avoided.get(node);
+    return avoided !== undefined && this.#parts.clock.monotonicMs() - avoided.sinceMs >= FROZEN_MS;
   }
 
   isOverdue(node: NodeId): boolean {
