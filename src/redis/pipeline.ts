@@ -135,7 +135,8 @@ export class Pipeline {
   add(name: string, plan: Plan, origin: Origin, sentBytes = 0): void {
     const writesKeys =
       plan.type === 'keys' && plan.parts.some(({ commands }) => commands.some(isWrite));
-    const isRead = !writesKeys && (plan.type !== 'keys' || plan.finish === undefined);
+    const isRead =
+      !writesKeys && (plan.type !== 'keys' || (plan.finish ?? plan.gate) === undefined);
     const bytesMax = replyBytesMaxOf(plan, this.#parts.config);
     const beganMs = this.#parts.clock.monotonicMs();
     const slot: Slot = {
@@ -241,8 +242,10 @@ export class Pipeline {
   #begin(slot: Slot): void {
     const { plan, before, room } = slot;
     const { arrival } = slot.origin;
-    if (plan === undefined || (plan.type === 'ordered' && this.#unanswered > 1)) return;
+    if (plan === undefined || (isOrdered(plan) && this.#unanswered > 1)) return;
     if (before && (plan.type === 'barrier' || before.isSubscribing !== slot.isSubscribing)) return;
+    const verdict = plan.type === 'keys' ? plan.gate?.beforeParts() : undefined;
+    if (verdict !== undefined) return this.#fill(slot, verdict);
     const isFirstRun = slot.run === 0;
     const flow = this.#flow;
     if (isFirstRun && flow.isTooLate(arrival) && (flow.isLost || changesData(plan)))
@@ -374,12 +377,14 @@ export class Pipeline {
   #queueParts(batch: Batch): void {
     const { slot, plan, fold } = batch;
     const { length } = plan.parts;
-    const end = fold === undefined ? length : Math.min(length, batch.done + UNFOLDED_MAX.value);
+    const isAtGate = plan.gate !== undefined && batch.done === 0;
+    const aheadMax = isAtGate ? 1 : fold === undefined ? length : UNFOLDED_MAX.value;
+    const end = Math.min(length, batch.done + aheadMax);
     while (batch.begun < end && this.#mayQueue) {
       const index = batch.begun++;
       this.#queues.add(plan.parts[index]!, {
         arrival: slot.origin.arrival,
-        isWhole: length === 1,
+        isWhole: length === 1 || isAtGate,
         done: (results, timing) => {
           if (slot.result === undefined) this.#timer.answered(slot, timing);
           else this.#parts.node.activity.timer.count(timing);
@@ -387,7 +392,8 @@ export class Pipeline {
         },
       });
     }
-    if (batch.begun === length && plan.finish === undefined && this.#blocker === slot)
+    const blocksToItsEnd = plan.finish !== undefined || plan.isOrdered === true;
+    if (batch.begun === length && !blocksToItsEnd && this.#blocker === slot)
       this.#blocker = undefined;
   }
 
@@ -396,6 +402,8 @@ export class Pipeline {
     if (slot.batch !== batch) return this.#flow.advanceSoon();
     if (plan.parts.length > 1) this.#flow.keyAnswered(index + 1);
     try {
+      const verdict = index === 0 ? plan.gate?.afterFirstPart(results) : undefined;
+      if (verdict !== undefined) return this.#fill(slot, verdict);
       plan.parts[index]!.commands.forEach((command, at) => {
         this.#parts.statistics.countLookup(command.name, results[at]!);
         if (hasLargeReply(command)) this.#queues.lastValueBytes = sizeOf(results[at]!);
@@ -460,6 +468,9 @@ export class Pipeline {
     return errorOf(`${UNKNOWN} the command crashed`);
   }
 }
+
+const isOrdered = (plan: Plan): boolean =>
+  plan.type === 'ordered' || (plan.type === 'keys' && plan.isOrdered === true);
 
 const returnsValues = (plan: Plan): boolean =>
   plan.type === 'keys'

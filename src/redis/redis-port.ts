@@ -158,6 +158,11 @@ export class RedisPort {
         this.#statistics.droppedMessages,
       ),
       total(
+        'coterie_redis_watch_conflicts_total',
+        'Transactions whose EXEC answered nil, because the watched key had changed or WATCH had failed.',
+        this.#statistics.watchConflicts,
+      ),
+      total(
         'coterie_redis_failovers_total',
         'Times that this node closed its Redis connections because it was no longer writable. It does so only with redisSentinel.',
         this.failover.count,

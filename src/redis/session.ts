@@ -23,6 +23,7 @@ import type { ConnectionUsage, Plan, RedisConnection, RedisServer } from './comm
 import { Subscriptions } from './commands/subscriptions.ts';
 import { changesData, planOf, rejection } from './commands/table.ts';
 import type { Transaction } from './commands/transaction.ts';
+import type { Watch } from './commands/watch.ts';
 import { ConnectionAccess } from './connection-access.ts';
 import type { AccessParts } from './connection-access.ts';
 import { Pipeline } from './pipeline.ts';
@@ -81,6 +82,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   readonly #parser: RequestParser;
   readonly #writer: ReplyWriter;
   readonly #pipeline: Pipeline;
+  #watch: Watch | undefined;
   /** In the state `last input` the session finishes once its input is used up. */
   #state: 'serving' | 'last input' | 'finishing' | 'ended' | 'closed' = 'serving';
   /** The command that was parsed last, and the origin of the input that the parser has. */
@@ -108,6 +110,15 @@ export class Session implements ByteStreamEvents, RedisConnection {
     this.#origin = { arrival: this.#flow.arrival, mark: 0 };
     this.subscriptions = new Subscriptions(server, stream, this.#flow, this);
     this.reset();
+  }
+
+  get watch(): Watch | undefined {
+    if (this.#watch?.isTentative === true && !this.#watch.isRecent) this.#watch = undefined;
+    return this.#watch;
+  }
+
+  set watch(watch: Watch | undefined) {
+    this.#watch = watch;
   }
 
   get remote(): string {
@@ -176,7 +187,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   reset(): void {
     this.subscriptions.clear();
     this.protocol = 2;
-    this.transaction = this.refusedDatabase = undefined;
+    this.transaction = this.watch = this.refusedDatabase = undefined;
     this.database = 0;
     this.labels.delete('name');
     if (this.#state !== 'closed') this.access.reset();
@@ -200,7 +211,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
     return received === whenIdle;
   }
 
-  /** Runs what has been received, and beyond that only the rest of an open transaction (RULES D6). */
+  /** Runs what has been received, and beyond that only the rest of an open transaction (RULES D6, T13). */
   endInput(): void {
     this.#pieces.last = Math.min(this.#pieces.last, this.#pieces.received);
     this.#flow.advanceSoon();
@@ -230,10 +241,11 @@ export class Session implements ByteStreamEvents, RedisConnection {
     if (!this.#command.name.endsWith('publish')) this.quitAfterInput();
   }
 
-  /** Acts on what changes without an event of this connection: its token, its rate and the free memory. */
+  /** Acts on what changes without an event of this connection: its token, its rate, the free memory and the age of its watch. */
   review(): void {
     this.access.check(this.subscriptions);
-    if (!this.#isUsedUp || !this.isIdle || !this.#flow.isReading) this.#flow.advanceSoon();
+    const mayWait = !this.#isUsedUp || !this.isIdle || !this.#flow.isReading;
+    if (mayWait || this.#watch !== undefined) this.#flow.advanceSoon();
   }
 
   advance(): void {
@@ -270,7 +282,12 @@ export class Session implements ByteStreamEvents, RedisConnection {
   get #isAtEndOfInput(): boolean {
     const { taken, last } = this.#pieces;
     const isPast = taken > last || (taken === last && !this.#parser.hasInput);
-    return isPast && (this.transaction ?? this.#command.plan) === undefined;
+    return isPast && (this.transaction ?? this.#command.plan) === undefined && !this.#awaitsExec;
+  }
+
+  /** After a close, a client would reconnect and send its transaction without the WATCH. */
+  get #awaitsExec(): boolean {
+    return this.#watch?.isRecent === true && !this.isLost && !this.#flow.hasInputEnded;
   }
 
   get demand(): Demand {
@@ -342,7 +359,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
       this.server.cut(this, 'waited');
       this.#state = 'last input';
     }
-    const expectsMore = waits.expectsInput && !isLost;
+    const expectsMore = (waits.expectsInput && !isLost) || this.#awaitsExec;
     if (this.#state === 'last input' && this.#isUsedUp && !expectsMore) this.quit();
   }
 

@@ -257,6 +257,25 @@ same('for the script cache, transactions and the connection', async () => {
   assertNone(await differencesIn(commands));
 });
 
+same('for WATCH of one key', async () => {
+  const commands = `
+    WATCH k | GET k | MULTI | SET k 1 | SET other 1 | EXEC | WATCH k | MULTI | EXEC
+    WATCH k | SET k 1 | WATCH k k | MULTI | INCR other | EXEC | GET other | MULTI | INCR k | EXEC
+    WATCH k | DEL k | UNWATCH | MULTI | SET k 1 | EXEC | WATCH k | DEL k | MULTI | UNWATCH | EXEC
+    WATCH k | DEL k | SREM k m | MULTI | SADD k m | INCR k | SCARD k | EXEC
+    WATCH k | DEL k | EXEC | DISCARD | MULTI | EXEC | WATCH k | SET k 1 | MULTI | DISCARD | MULTI | EXEC
+    WATCH k | INCR k | MULTI | GET | EXEC | MULTI | EXEC | WATCH k | INCR k | MULTI | EXEC x | MULTI | EXEC
+    MULTI | WATCH k | INCR k | EXEC | WATCH | UNWATCH x | WATCH k | FLUSHALL | MULTI | EXEC
+    WATCH k | SELECT 1 | SET k 1 | MULTI | GET k | EXEC | WATCH k | INCR k | SELECT 0 | MULTI | EXEC
+    WATCH k | INCR k | RESET | MULTI | EXEC | DEL k`;
+  const strong = commands.replace('FLUSHALL', 'DEL k').replaceAll(/\bk\b/g, 'strong:watched');
+  for (const options of [{ protocol: 2 }, { protocol: 3, depth: 100 }]) {
+    assertNone(await differencesIn(commandsOf(commands), options));
+    const clean = `${strong} | SELECT 1 | DEL strong:watched`;
+    assertNone(await differencesIn(commandsOf(clean), options));
+  }
+});
+
 same('except where the manual says so', async () => {
   const page = /src\/docs\/redis\.md/;
   for (const [commands, expected] of [
@@ -269,7 +288,8 @@ same('except where the manual says so', async () => {
     [`EVAL return(redis.call('select',1)) 0`, page],
     ['EVAL return(1) 2 a b', page],
     ['MULTI | DBSIZE', page],
-    [`EVAL return(redis.call('mget',KEYS[1])) 1 k`, page],
+    ['WATCH a b', /^-ERR .* watch only one key/],
+    [`EVAL return(redis.call('sunion',KEYS[1])) 1 k`, page],
     [`EVAL return(redis.call('get','other')) 1 k`, /only one key/],
     ['EVAL return(cmsgpack.pack(1)) 0', /nonexistent global/],
     ['EVAL redis.setresp(3) 0', /RESP2 only/],

@@ -1031,6 +1031,27 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     options: CALM,
     needs: withFewSteps('with feature'),
   },
+  {
+    name: 'a guard that overlooks an earlier change in its round (T13)',
+    changes: [['src/core/datatypes/commands/key-version', 'draft.isChanged', 'false']],
+    invariant: 'watched keys lose no update',
+    options: CALM,
+    needs: (it) => withTypedKeys(it) && it.transactions !== undefined,
+  },
+  {
+    name: 'a guard that ignores the version of a strong key (T13)',
+    changes: [['src/core/strong/commands', 'strongVersion: this.version', 'strongVersion: 0']],
+    invariant: 'watched keys lose no update',
+    options: { ...CALM, strong: true },
+    needs: (it) => it.strong === 'founded' && it.transactions !== undefined,
+  },
+  {
+    name: 'other keys that do not wait for the guard (T13)',
+    changes: [['src/redis/pipeline', 'isAtGate ? 1', 'false ? 1']],
+    invariant: 'watched keys lose no update',
+    options: CALM,
+    needs: (it) => it.transactions !== undefined,
+  },
 ];
 
 const STRONG_KEYS: readonly SeedMutant[] = [

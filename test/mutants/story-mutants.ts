@@ -889,6 +889,31 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/features/strong/acceptor-service', 'votes !== held &&', 'false &&']],
     story: ['test/sim/full-disk-stories', 'strong keys stay readable'],
   },
+  // The seeds' watched key never expires, its transactions always write it, and no client reconnects.
+  {
+    name: 'a guard that overlooks an expiry (T13)',
+    changes: [
+      ['src/core/datatypes/commands/key-version', "draft.type === 'none'", 'false'],
+      ['src/core/datatypes/commands/key-version', 'expired(sibling, draft.nowMs)', 'false'],
+    ],
+    story: ['test/sim/redis-watch-stories', 'ordinary key: EXEC commits unless'],
+  },
+  {
+    name: 'a guard that is a get (T13)',
+    changes: [['src/core/datatypes/operation', '&& !isGuard(command)', '']],
+    story: ['test/sim/redis-watch-stories', 'only the applying node holds'],
+  },
+  {
+    name: 'a close between WATCH and MULTI (T13)',
+    changes: [['src/redis/session', '&& !this.#awaitsExec', '']],
+    story: ['test/redis/watch', 'waits for the transaction of a recent watch'],
+  },
+  // A read rarely misses a write that the WATCH before it saw.
+  {
+    name: 'a read that does not check the watched version (T13)',
+    changes: [['src/redis/commands/watch', 'versionIn(result) !== this.#version', 'false']],
+    story: ['test/redis/watch', 'a read of another version'],
+  },
   // A command that is dropped with its connection has an unknown outcome.
   {
     name: 'a close that overtakes the last input (A24)',

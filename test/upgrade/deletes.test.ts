@@ -31,7 +31,7 @@ const upgradeTwice = async ({ urls, roll, settled }) => {
 
   const retryUntimed = await deleted('untimed', 0);
   await count('untimed');
-  await roll(today);
+  await roll(today, ['--hold-features']);
   await retryUntimed();
   assert.equal(await db.increment('untimed'), MANY + 1);
 

@@ -25,7 +25,7 @@ const upgradeTwice = async ({ dir, urls, start, settled, running }) => {
       assert.equal(await running.get(at).end(), 0);
       await write((at + 1) % 3);
       if (compacts) assert.equal((await build.cli(['compact', join(dir, `n${at + 1}`)])).code, 0);
-      const { log } = await start(at, build);
+      const { log } = await start(at, build, build === today ? ['--hold-features'] : []);
       await settled();
       await eventually('it is ready', () => log().includes('"phase":"ready"'));
       if (resumes) await eventually('its writers go on', () => hasResumed(at));

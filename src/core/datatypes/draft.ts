@@ -94,6 +94,10 @@ export class Draft {
     return this.#before;
   }
 
+  get isChanged(): boolean {
+    return this.#state !== this.#before;
+  }
+
   get nowMs(): number {
     return this.#write.nowMs;
   }

@@ -8,6 +8,7 @@ import type { Knob } from '../base/knobs.ts';
 import { ENTRY_STEPS, isSliced, whole } from '../base/slices.ts';
 import type { Slices } from '../base/slices.ts';
 import type { RecordOfKey } from '../record/record.ts';
+import { isGuard } from './commands/key-version.ts';
 import type { ScriptEngine } from './commands/scripts.ts';
 import { wrongArity } from './commands/spec.ts';
 import { COMMANDS } from './commands/table.ts';
@@ -38,6 +39,8 @@ export type Environment = {
   readonly key: Key;
   /** What the state was read from, unless the key is strong. */
   readonly record?: RecordOfKey;
+  /** The version of a strong key before the operation. */
+  readonly strongVersion?: number;
   readonly scripts?: ScriptEngine | undefined;
   /** Gives an integer from 0 up to `bound`. */
   readonly random: { integer(bound: number): number };
@@ -137,15 +140,18 @@ function* resultsOf(
     results.push(result);
     bytes += bytesIn(result);
     steps += draft.takeSteps();
-    if (stopsAtError && isError(result)) break;
+    if (isError(result) && (stopsAtError || isGuard(command))) break;
   }
   draft.applyDefaultTtl();
   return results;
 }
 
-/** Whether the operation can change nothing, whatever the state. */
+/**
+ * Whether the operation can change nothing, whatever the state. A guard counts as a write, since
+ * only the node that applies writes is sure to know the key's version (RULES T13).
+ */
 export const isReadOnly = ({ commands }: Operation): boolean =>
-  commands.every(({ name }) => COMMANDS.get(name)?.isWrite !== true);
+  commands.every((command) => COMMANDS.get(command.name)?.isWrite !== true && !isGuard(command));
 
 /** Whether an older release would not know one of its commands (RULES L5). */
 export const needsCollections = ({ commands }: Pick<Operation, 'commands'>): boolean =>

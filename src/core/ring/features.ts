@@ -29,6 +29,8 @@ export const DATABASES = 'databases';
 export const PUBSUB = 'pubsub';
 /** A transaction may be long, and changes nothing if it reaches a limit (RULES T10). */
 export const TRANSACTIONS = 'transactions';
+/** An operation may begin with a guard, as the EXEC after a Redis client's WATCH does (RULES T13). */
+export const REDIS_WATCH = 'redis-watch';
 
 /**
  * The features that this release supports. A name is stored and sent, so it never changes and is
@@ -45,6 +47,7 @@ export const FEATURES: readonly string[] = [
   DATABASES,
   PUBSUB,
   TRANSACTIONS,
+  REDIS_WATCH,
 ];
 
 /** The feature that a key belongs to, unless it is a plain key. */
@@ -54,7 +57,15 @@ export const featureOfKey = (key: Key): string | undefined => {
 };
 
 /** The features that leave records as they are. */
-const SAME_RECORDS: readonly string[] = [STREAMS, SITES, WATCH, STRONG, PUBSUB, TRANSACTIONS];
+const SAME_RECORDS: readonly string[] = [
+  STREAMS,
+  SITES,
+  WATCH,
+  STRONG,
+  PUBSUB,
+  TRANSACTIONS,
+  REDIS_WATCH,
+];
 
 /** Those of `enabled` that a reader of the cluster's records, as in a backup, has to support. */
 export const neededForRecords = (enabled: readonly string[]): readonly string[] =>

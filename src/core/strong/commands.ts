@@ -173,7 +173,8 @@ class StrongDraft {
     const { nowMs, limits, defaultTtlMs, environment } = this.#terms;
     const write = { nowMs, id: WRITER, writer: WRITER, mark: '', limits, defaultTtlMs };
     const before = yield* this.#typedState();
-    const { state, results } = yield* applying(before, [operation], write, environment);
+    const versioned = { strongVersion: this.version, ...environment };
+    const { state, results } = yield* applying(before, [operation], write, versioned);
     if (state !== before) {
       this.replace(undefined);
       this.#typed = state;

@@ -25,6 +25,7 @@ import type { ScriptCache } from './script-cache.ts';
 import type { Statistics } from './statistics.ts';
 import type { Subscriptions } from './subscriptions.ts';
 import type { Transaction } from './transaction.ts';
+import type { Watch } from './watch.ts';
 
 /** `isChannel`: it guards a channel, so its `write` changes no data. */
 export type PlanNeed = Need & { readonly isChannel?: true };
@@ -45,6 +46,13 @@ export type Fold = {
   reply(): Result;
 };
 
+/** Each function returns the reply of a plan that must end there, or undefined to let it go on. */
+export type Gate = {
+  beforeParts(): Result | undefined;
+  /** The other parts wait for this. */
+  afterFirstPart(results: readonly Result[]): Result | undefined;
+};
+
 /** Without `needs`, any client that was admitted may run it. */
 export type Plan = {
   /** Called once the token has allowed the plan, also if a transaction only queues it. */
@@ -56,6 +64,9 @@ export type Plan = {
       /** Operations on keys. Their commands tell which grants they need. */
       readonly type: 'keys';
       readonly parts: readonly KeyCommands[];
+      /** Whether it runs like an `ordered` plan. One with a `gate` must. */
+      readonly isOrdered?: true;
+      readonly gate?: Gate;
       /** Called when the plan is taken, before any later command of the connection runs. */
       readonly begin?: (() => Slices<void>) | undefined;
       /** Runs like an `ordered` plan when the parts have been answered, and before `reply`. */
@@ -127,6 +138,8 @@ export type RedisConnection = Connected & {
   readonly labels: Map<string, string>;
   /** Open between MULTI and EXEC. */
   transaction: Transaction | undefined;
+  /** Set by WATCH, until the next transaction ends. */
+  watch: Watch | undefined;
   readonly subscriptions: Subscriptions;
   database: number;
   /** The database that the client last asked for, if there is no such database. */

@@ -17,6 +17,7 @@ export class Statistics {
   commands = 0;
   errors = 0;
   droppedMessages = 0;
+  watchConflicts = 0;
   hits = 0;
   misses = 0;
   inputBytes = 0;

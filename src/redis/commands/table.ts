@@ -19,6 +19,7 @@ import { SENTINEL_COMMANDS } from './sentinel-commands.ts';
 import { SERVER_COMMANDS } from './server-commands.ts';
 import { SET_ALGEBRA_COMMANDS } from './set-algebra.ts';
 import { NEVER_QUEUED, TRANSACTION_COMMANDS } from './transaction.ts';
+import { WATCH_COMMANDS } from './watch.ts';
 
 /** A node without `redisSentinel` has only these. */
 export const STANDALONE_COMMANDS: ReadonlyMap<string, PortCommand> = new Map(
@@ -29,6 +30,7 @@ export const STANDALONE_COMMANDS: ReadonlyMap<string, PortCommand> = new Map(
     ...SCRIPT_COMMANDS,
     ...PUBSUB_COMMANDS,
     ...TRANSACTION_COMMANDS,
+    ...WATCH_COMMANDS,
     ...CONNECTION_COMMANDS,
     ...SERVER_COMMANDS,
   }),
@@ -61,7 +63,9 @@ export function* planOf(
     const denial = isLong ? yield* denialOfMany(plan, denialOf) : denialOf(plan);
     if (denial !== undefined) throw new CommandError(`NOPERM ${denial}: '${name}' was not run`);
     plan.allowed?.();
-    if (connection.transaction === undefined || NEVER_QUEUED.has(name)) return plan;
+    if (NEVER_QUEUED.has(name)) return plan;
+    if (connection.transaction === undefined)
+      return connection.watch === undefined ? plan : yield* connection.watch.checking(plan);
     yield* connection.transaction.add(name, plan, words);
     // EXEC counts only its keys against the token's rate, so a plan with other needs counts here.
     return plan.needs === undefined ? QUEUED : { ...QUEUED, needs: plan.needs };
@@ -98,7 +102,7 @@ export const rejection = (text: string, connection: RedisConnection): Plan => {
 
 /** An EXEC with arguments still ends the transaction. */
 const badExec = (text: string, connection: RedisConnection): Plan => {
-  connection.transaction = undefined;
+  connection.transaction = connection.watch = undefined;
   return local(() => errorOf(text.replace('ERR', 'EXECABORT Transaction discarded because of:')));
 };
 

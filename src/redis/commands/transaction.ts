@@ -1,6 +1,7 @@
 /**
  * The commands between MULTI and EXEC. Those of one key become one operation. With several keys it
  * is only a batch of such operations: each of them may fail, and others see them one by one.
+ * After WATCH, the operation of the watched key goes first, and decides whether the others run.
  */
 import type { Key } from '../../core/base/ids.ts';
 import { ENTRY_STEPS, isSliced, mapped, settled } from '../../core/base/slices.ts';
@@ -17,14 +18,8 @@ import { bytesOf } from '../requests/command-costs.ts';
 import { errorOf } from '../requests/failures.ts';
 import { sizeOf } from '../resp/reply-writer.ts';
 import { arrayOf, local, unsupported } from './plan.ts';
-import type {
-  Outcome,
-  Plan,
-  PlanNeed,
-  PortCommands,
-  RedisConnection,
-  RedisServer,
-} from './plan.ts';
+import type { Outcome, Plan, PlanNeed, PortCommands, RedisConnection } from './plan.ts';
+import type { Watch } from './watch.ts';
 
 /** The commands of one key. `index` is its place among the parts of EXEC. */
 type Part = {
@@ -44,6 +39,7 @@ export class Transaction {
   readonly #config: Config;
   readonly #turns: Turns;
   readonly #commandsMax: number;
+  readonly #watch: Watch | undefined;
   readonly #parts = new Map<Key, Part>();
   readonly #replies: Reply[] = [];
   /** The commands that the port answers alone, and their results once EXEC has begun. */
@@ -54,13 +50,17 @@ export class Transaction {
   #isAborted = false;
   #bytes = 0;
 
-  constructor({ config, node }: RedisServer, database: number) {
+  constructor({ server, database, watch }: RedisConnection) {
+    const { config, node } = server;
     this.database = database;
     this.#config = config;
     this.#turns = node.turns;
     this.#commandsMax = node.hasFeature(TRANSACTIONS)
       ? TRANSACTION_COMMANDS_MAX
       : OPERATION_COMMANDS_MAX;
+    this.#watch = watch;
+    if (watch?.key !== undefined)
+      this.#parts.set(watch.key, { key: watch.key, commands: [watch.guard], index: 0, bytes: 0 });
   }
 
   /** The number of queued commands. */
@@ -112,14 +112,33 @@ export class Transaction {
     if (this.#isAborted) {
       throw new CommandError('EXECABORT Transaction discarded because of previous errors.');
     }
+    const watch = this.#watch;
+    if (watch?.isBroken === true) return local(() => watch.conflict());
+    const type = 'keys';
+    const [parts, needs] = [[...this.#parts.values()], [...this.#needs]];
+    const finish = this.#ordered.length === 0 ? undefined : () => this.#runOrdered();
+    if (watch === undefined) {
+      const begin = (): Slices<void> => this.#runLocals();
+      return { type, parts, needs, begin, finish, reply: (results) => this.#reply(results) };
+    }
     return {
-      type: 'keys',
-      parts: [...this.#parts.values()],
-      needs: [...this.#needs],
-      begin: () => this.#runLocals(),
-      finish: this.#ordered.length === 0 ? undefined : () => this.#runOrdered(),
-      reply: (results) => this.#reply(results),
+      type,
+      parts,
+      needs,
+      isOrdered: true,
+      gate: {
+        // A read that was still in flight may have broken the watch since.
+        beforeParts: () => (watch.isBroken ? watch.conflict() : undefined),
+        afterFirstPart: (results) => watch.verdictOn(results),
+      },
+      finish,
+      reply: (results) => this.#runLocalsAndReply(results),
     };
+  }
+
+  *#runLocalsAndReply(results: readonly (readonly Result[])[]): Slices<Result> {
+    yield* this.#runLocals();
+    return yield* this.#reply(results);
   }
 
   *#runLocals(): Slices<void> {
@@ -160,7 +179,9 @@ export class Transaction {
     const to = part.commands.push(...commands);
     part.bytes += bytesOf(commands);
     const bytesMax = this.#config.links.clientFrameBytesMax;
-    if (to <= this.#commandsMax && part.bytes <= bytesMax) return { index: part.index, from, to };
+    const count = key === this.#watch?.key ? to - 1 : to;
+    if (count <= this.#commandsMax && part.bytes <= bytesMax)
+      return { index: part.index, from, to };
     throw new CommandError(
       `${TOO_LARGE} a transaction has at most ${this.#commandsMax} commands and ${bytesMax} bytes for one key`,
     );
@@ -171,14 +192,14 @@ const multi = (connection: RedisConnection): Result => {
   if (connection.transaction !== undefined) {
     throw new CommandError('ERR MULTI calls can not be nested');
   }
-  connection.transaction = new Transaction(connection.server, connection.database);
+  connection.transaction = new Transaction(connection);
   return OK;
 };
 
 const endTransaction = (name: string, connection: RedisConnection): Transaction => {
   const { transaction } = connection;
   if (transaction === undefined) throw new CommandError(`ERR ${name} without MULTI`);
-  connection.transaction = undefined;
+  connection.transaction = connection.watch = undefined;
   return transaction;
 };
 
@@ -202,6 +223,7 @@ export const NEVER_QUEUED: ReadonlySet<string> = new Set([
   'multi',
   'exec',
   'discard',
+  'watch',
   'quit',
   'reset',
 ]);

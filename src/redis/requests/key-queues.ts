@@ -5,6 +5,7 @@
  */
 import { marksOf } from '../../core/base/errors.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { KEY_VERSION, isGuard } from '../../core/datatypes/commands/key-version.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { COLLECTIONS, TRANSACTIONS } from '../../core/ring/features.ts';
@@ -22,7 +23,14 @@ import type { NodeRequests } from './node-requests.ts';
 import type { InFlight } from './request-window.ts';
 
 /** Commands for one key that run with nothing in between. */
-export type KeyCommands = { readonly key: Key; readonly commands: readonly Command[] };
+export type KeyCommands = {
+  readonly key: Key;
+  readonly commands: readonly Command[];
+  /** Takes the version of the key that the commands have found (RULES T13). */
+  readonly onVersion?: (result: Result) => void;
+};
+
+export const READ_VERSION: Command = { name: KEY_VERSION, args: [] };
 
 /** The queues ask their node for these facts. */
 export type KeyFacts = {
@@ -99,7 +107,15 @@ export class KeyQueues {
   }
 
   /** Each value to come reserves the largest size. */
-  add({ key, commands }: KeyCommands, { arrival, isWhole, done }: Sender): void {
+  add({ key, commands, onVersion }: KeyCommands, { arrival, isWhole, done }: Sender): void {
+    if (onVersion !== undefined) {
+      const doneWithVersion: Sender['done'] = (results, timing) => {
+        onVersion(results[0]!);
+        done(results.slice(1), timing);
+      };
+      const versioned = { key, commands: [READ_VERSION, ...commands] };
+      return this.add(versioned, { arrival, isWhole, done: doneWithVersion });
+    }
     const { valueBytesMax, replica } = this.#limits;
     const largeReplies = sumOf(commands, (command) => Number(hasLargeReply(command)));
     const entry: Entry = {
@@ -111,7 +127,7 @@ export class KeyQueues {
       weight: commands.length + largeReplies * (COMMANDS_PER_REQUEST - 1),
       bytes: bytesOf(commands),
       largeReplies,
-      sharing: 'any',
+      sharing: isGuard(commands[0]!) ? 'none' : 'any',
       reservedBytes: Math.min(largeReplies * valueBytesMax, replica.recordBytesMax + valueBytesMax),
     };
     this.#weight += entry.weight;

@@ -25,6 +25,7 @@ const UNJUDGED: ReadonlySet<string> = new Set([
   ...Object.keys({ ...EXPIRY_COMMANDS, ...RANDOM_COMMANDS }),
   'memory',
   'noplain',
+  'keyversion',
 ]);
 
 /** These commands list entries in any order. The number says how many items make one entry. */

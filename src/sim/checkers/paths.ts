@@ -73,6 +73,8 @@ export const PATHS = [
   "client's set repeated",
   'command of the table',
   'transaction applied',
+  'watched transaction applied',
+  'watched transaction nil',
   'large reply refused',
   'keys taken back',
   'actors resumed',

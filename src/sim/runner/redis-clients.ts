@@ -38,6 +38,16 @@ type Connection = {
   readonly waiting: ((result: Result) => void)[];
   /** What has been sent, and not read by the node yet. */
   unread: string;
+  hasDialogue: boolean;
+};
+
+/** The sole use of one connection, until `end`. It gets no further reply once that has closed. */
+export type Dialogue = {
+  /** `hear` takes the reply to the last command. */
+  readonly send: (commands: readonly string[], hear: (result: Result) => void) => void;
+  /** The node that applied the connection's last operation on the key. */
+  readonly applierOf: (key: Key) => Host | undefined;
+  readonly end: () => void;
 };
 
 const DELAY_MS = 0.3;
@@ -52,7 +62,7 @@ export class RedisClients {
 
   /** There is no reply if the node dies, stops or closes the connection. */
   operate(host: Host, transaction: Transaction, hear: (reply: OperationReply) => void): void {
-    const { node, clock, id } = host;
+    const { node, id } = host;
     if (node === undefined || node.state === 'draining' || node.state === 'stopped') return;
     const connection = this.#connections.get(node) ?? this.#connect(host, node);
     const { key, lines } = transaction;
@@ -62,17 +72,30 @@ export class RedisClients {
       ...lines.map((line) => line.replace(/^\S+/, `$& ${nameOfKey(key)}`)),
     ];
     connection.unanswered.add(transaction);
-    connection.waiting.push(...queued.map(() => ignore), (result) => {
+    send(connection, host, [...queued, 'exec'], (result) => {
       connection.unanswered.delete(transaction);
       const applier = connection.appliers.get(key) ?? id;
       this.#dependencies.world.clock.schedule(() => hear(replyOf(result, applier)), DELAY_MS);
     });
-    connection.unread += [...queued, 'exec'].map(encoded).join('');
-    // The clock of the node holds this back while its process stands still.
-    clock.setTimeout(() => {
-      if (connection.unread !== '') connection.events.received(bytesOfString(connection.unread));
-      connection.unread = '';
-    }, DELAY_MS);
+  }
+
+  /** Returns undefined while the connection to that serving node has a dialogue. */
+  begin(host: Host): Dialogue | undefined {
+    const { world } = this.#dependencies;
+    const node = host.node!;
+    const connection = this.#connections.get(node) ?? this.#connect(host, node);
+    if (connection.hasDialogue) return undefined;
+    connection.hasDialogue = true;
+    return {
+      send: (commands, hear) => {
+        if (host.node !== node || this.#connections.get(node) !== connection) return;
+        send(connection, host, commands, (result) => {
+          world.clock.schedule(() => hear(result), DELAY_MS);
+        });
+      },
+      applierOf: (key) => world.hosts.find(({ id }) => id === connection.appliers.get(key)),
+      end: () => void (connection.hasDialogue = false),
+    };
   }
 
   #connect(host: Host, node: Node): Connection {
@@ -109,11 +132,26 @@ export class RedisClients {
       end: close,
       terminate: close,
     });
-    const connection = { unanswered, appliers, events, waiting, unread: '' };
+    const connection = { unanswered, appliers, events, waiting, unread: '', hasDialogue: false };
     this.#connections.set(node, connection);
     return connection;
   }
 }
+
+const send = (
+  connection: Connection,
+  { clock }: Host,
+  commands: readonly string[],
+  hearLast: (result: Result) => void,
+): void => {
+  connection.waiting.push(...commands.slice(1).map(() => ignore), hearLast);
+  connection.unread += commands.map(encoded).join('');
+  // The clock of the node holds this back while its process stands still.
+  clock.setTimeout(() => {
+    if (connection.unread !== '') connection.events.received(bytesOfString(connection.unread));
+    connection.unread = '';
+  }, DELAY_MS);
+};
 
 /** Opens a Redis port at the running node of `host`. It stops with that node. */
 export const portAt = (

@@ -26,6 +26,7 @@ import { FAULTS_MS, knobsOf } from '../world/swarm.ts';
 import { withoutRealTime } from '../runtime/sandbox.ts';
 import { PubsubWorkload } from './pubsub-workload.ts';
 import { Stepper } from './stepper.ts';
+import { WatchWorkload } from './watch-workload.ts';
 import { Watchers } from './watchers.ts';
 import { Workload } from './workload.ts';
 import { RowWorkload } from './row-workload.ts';
@@ -113,6 +114,7 @@ const run = (options: RunOptions): RunResult => {
   const side: SideWorkload | undefined =
     Side && new Side({ world, scenario, history, judge, digest, count });
   const transactions = new TransactionWorkload({ world, scenario, history, judge, digest, count });
+  const races = new WatchWorkload({ world, scenario, history, judge, digest, count });
   const slowReaders = new SlowReaders({ world, scenario, history, judge, digest, count });
   let phase: Phase = 'start';
   const stepper = new Stepper(world, judge);
@@ -130,6 +132,7 @@ const run = (options: RunOptions): RunResult => {
     workload.start();
     side?.start();
     transactions.start();
+    races.start();
     slowReaders.start();
     watchers.start();
     pubsub.start();
@@ -143,12 +146,14 @@ const run = (options: RunOptions): RunResult => {
     stepper.advanceWhile(FAULTS_MS, () => !workload.isDone);
     side?.end(stepper);
     transactions.end();
+    races.end();
     slowReaders.end();
     pubsub.end();
     endFaults(world);
     killForGood(world, scenario);
     enter('calm');
-    const settleSide = (): void => side?.settle?.(stepper, transactions.strongKeys);
+    const settleSide = (): void =>
+      side?.settle?.(stepper, [...transactions.strongKeys, ...races.strongKeys]);
     settle(stepper, workload, watchers, scenario, paths, digest, settleSide);
     side?.checkFinal(stepper);
     pubsub.checkFinal(stepper);

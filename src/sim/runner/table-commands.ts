@@ -21,6 +21,7 @@ const ARGUMENTS: Readonly<Record<ValueType | 'any', Readonly<Record<string, stri
     type: '',
     memory: '',
     noplain: '',
+    keyversion: '',
     expire: 'INT',
     pexpire: 'INT00 gt',
     expireat: 'SECONDS nx',

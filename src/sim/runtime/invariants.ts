@@ -65,6 +65,8 @@ export const INVARIANTS = {
     'a command answers, and changes its key, as it would a new key with the same value',
   'transactions are whole':
     'a key holds all of a transaction or nothing, and no limit of its batch makes one fail',
+  'watched keys lose no update':
+    'under one order of a key, no two transactions replace one watched value, and a nil EXEC writes nothing',
   'one type everywhere': 'all owners of a typed key end with the same type and value',
   'strong keys are linearizable':
     'the operations on a strong key have one order, and its records show only states of that order',

@@ -230,6 +230,8 @@ const REDIS_CASES = [
       'EXEC',
     ],
   },
+  { name: 'WATCH', send: () => ['WATCH hash', 'HKEYS hash', 'MULTI', 'HKEYS hash', 'EXEC'] },
+  { name: 'UNWATCH', error: /only one key/, send: () => [['WATCH', ...names()], 'UNWATCH'] },
   { name: 'DISCARD', send: () => ['MULTI', ['SADD', 'set', ...names()], 'DISCARD'] },
   ...['HELLO 2', 'AUTH token', 'QUIT', 'RESET', 'SELECT 1', 'CLIENT INFO', 'TIME'].map((line) =>
     one(line),
@@ -300,6 +302,7 @@ const REQUEST_CASES = [
     send: (at) => operate(`own:${at}`, ['sadd', ...names(scaled(ARGUMENTS_MAX))]),
   },
   { name: 'operate noplain', send: () => operate('hash', ['noplain']) },
+  { name: 'operate keyversion', send: () => operate('hash', ['keyversion']) },
   { name: 'operate evalro', error, send: () => operate('hash', ['evalro', SCRIPT]) },
   request('scan', { partition: 0, limit: scaled(SCAN_LIMIT_MAX) }),
   request('range', { ...GROUP, limit: ROWS }),

@@ -3,6 +3,7 @@ import { EMPTY_RECORD } from '../../record/record.ts';
 import { CommandError, OK } from '../results.ts';
 import { hasPlainValue } from '../typed-writes.ts';
 import { DATA_COMMANDS } from './data.ts';
+import { KEY_VERSION, KEY_VERSION_SPEC } from './key-version.ts';
 import { EVAL_COMMANDS } from './scripts.ts';
 import { reading, writing } from './spec.ts';
 import type { CommandSpec } from './spec.ts';
@@ -29,4 +30,5 @@ export const COMMANDS: ReadonlyMap<string, CommandSpec> = new Map([
   ...Object.entries(EVAL_COMMANDS),
   ['memory', MEMORY],
   ['noplain', NO_PLAIN],
+  [KEY_VERSION, KEY_VERSION_SPEC],
 ]);

@@ -1,7 +1,8 @@
 /** Applies operations on typed keys, for this node's clients and for other nodes (RULES T). */
+import { isGuard } from '../../../core/datatypes/commands/key-version.ts';
 import { isReadOnly, needsCollections } from '../../../core/datatypes/operation.ts';
 import type { Operation } from '../../../core/datatypes/operation.ts';
-import { COLLECTIONS, DATATYPES } from '../../../core/ring/features.ts';
+import { COLLECTIONS, DATATYPES, REDIS_WATCH } from '../../../core/ring/features.ts';
 import type { Capability } from '../../runtime/capability/capability.ts';
 import { roleOn } from '../../runtime/capability/client-requests.ts';
 import { failed } from '../../requests/coordinator/refusals.ts';
@@ -26,6 +27,7 @@ export const operating = (dependencies: Dependencies): Capability => {
       operate: {
         needs: (request) => roleOn(isReadOnly(request) ? 'read' : 'write', request.key),
         feature: (request) => {
+          if (request.commands.some(isGuard)) return REDIS_WATCH;
           if (needsCollections(request)) return COLLECTIONS;
           return operations.isReadHere(request) || needsNoTypes(request) ? undefined : DATATYPES;
         },

@@ -80,7 +80,8 @@ function* replyTo(
   const limits = limitsWith(config, features.enabled);
   const write = { nowMs, id: '', writer: '', mark: '', limits };
   const state = store.segments.stateOf(key, record, nowMs);
-  const { results } = yield* applying(state, [operation], write, { key, scripts, random });
+  const environment = { key, scripts, random, record };
+  const { results } = yield* applying(state, [operation], write, environment);
   return { type: 'operated', results: results[0]!, node: self, degraded: degraded === true };
 }
 
