@@ -44,7 +44,8 @@ export type RedisPortParts = {
 };
 
 /** Scripts choose their own prefixes, so all others are counted as `other`. */
-const ERROR_PREFIXES = 'ERR WRONGTYPE TOOLARGE NOAUTH WRONGPASS NOPERM NOSCRIPT REFUSED UNKNOWN';
+const ERROR_PREFIXES =
+  'ERR WRONGTYPE TOOLARGE NOAUTH WRONGPASS NOPERM NOSCRIPT CROSSSLOT REFUSED UNKNOWN';
 
 export const factsOf = (
   node: Node,

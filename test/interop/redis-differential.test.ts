@@ -233,6 +233,17 @@ same('for scripts that begin with a shebang', async () => {
   assertNone(await differencesIn(commands));
 });
 
+same('for MGET, MSET and MSETNX in a script', async () => {
+  const calls = ['mget', 'msetnx,1', 'msetnx,2', 'mget', 'mset,3', 'mget', 'mset'].map((line) => {
+    const [name, ...args] = line.split(',');
+    return ['EVAL', `return {redis.pcall('${name}', KEYS[1], unpack(ARGV))}`, 1, 'k', ...args];
+  });
+  const starts = commandsOf('DEL k | SET k v EX 9999 | SADD k m');
+  assertNone(
+    await differencesIn(starts.flatMap((start) => [['DEL', 'k'], start, ...calls, ['TTL', 'k']])),
+  );
+});
+
 same('for numbers that a script passes to a command', async () => {
   const numbers = `0 -0 0.1 -2.5 1/3 1/3e3 1/3e4 1e-6 1e-7 12345.6789012 1767225600.123456 1e8 1e17
     2^53 2^62 2^63 -2^63 2^70 2^77 2^80 1e19 1e300 1/0 -1/0`.split(/\s+/);
@@ -286,7 +297,7 @@ same('except where the manual says so', async () => {
     ['SELECT 16 | GET k', /asked for database 16/],
     ['MULTI | SELECT 16', /out of range/],
     [`EVAL return(redis.call('select',1)) 0`, page],
-    ['EVAL return(1) 2 a b', page],
+    ['EVAL return(1) 2 a b', /^-CROSSSLOT .*at most one key/],
     ['MULTI | DBSIZE', page],
     ['WATCH a b', /^-ERR .* watch only one key/],
     [`EVAL return(redis.call('sunion',KEYS[1])) 1 k`, page],

@@ -227,7 +227,7 @@ const PAGE = "coterie's src/docs/redis.md lists what is supported";
 export const shown = (bytes: Uint8Array): string => showBytes(bytes.subarray(0, SHOWN_BYTES_MAX));
 
 /** The text of an error about something that Redis has, or may have. */
-export const unsupported = (what: string): string => `ERR ${what}; ${PAGE}`;
+export const unsupported = (what: string, prefix = 'ERR'): string => `${prefix} ${what}; ${PAGE}`;
 
 export const unknownSubcommand = (name: string, subcommand: Uint8Array): CommandError =>
   new CommandError(unsupported(`unknown subcommand '${shown(subcommand)}' of '${name}'`));

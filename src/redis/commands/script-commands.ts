@@ -64,7 +64,8 @@ const evaluate = (
     return failing("ERR Number of keys can't be greater than number of args");
   }
   if (keys > 1n) {
-    throw new CommandError(unsupported(`'${name}' takes at most one key here, found ${keys}`));
+    const what = `'${name}' takes at most one key here, found ${keys}`;
+    throw new CommandError(unsupported(what, 'CROSSSLOT'));
   }
   if (source === undefined) return failing('NOSCRIPT No matching script. Please use EVAL.');
   if (keys === 0n) return withoutKey(role, source, args.slice(2), server);

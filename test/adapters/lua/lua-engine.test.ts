@@ -66,13 +66,29 @@ scripts('an error names its line, and keeps what was written before it', () => {
 });
 
 scripts('it can touch no other key, and a script without a key touches none', () => {
-  for (const words of [`'get', 'other'`, `'del', KEYS[1], 'other'`]) {
-    assert.match(value(`return redis.call(${words})`), /only one key/);
+  for (const words of [
+    `'get', 'other'`,
+    `'del', KEYS[1], 'other'`,
+    `'mget', KEYS[1], 'other'`,
+    `'mset', KEYS[1], 1, 'other', 2`,
+    `'msetnx', 'other', 1`,
+  ]) {
+    assert.match(value(`return redis.call(${words})`), /^-CROSSSLOT .*only one key/);
   }
   assert.match(value(`return redis.call('eval', 'return 1', 0)`), /Unknown Redis command/);
   const keyless = (source) => plain(whole(evalWithoutKey(engine, bytesOfString(source), [], 0)));
   assert.equal(keyless('return #KEYS'), 0n);
   assert.match(keyless(`return redis.call('get', 'k')`), /only one key/);
+});
+
+scripts('it can call MGET, MSET and MSETNX on its key', () => {
+  const key = fresh();
+  const call = (name, rest = '') => key.run('eval', `return redis.call('${name}', KEYS[1]${rest})`);
+  assert.deepEqual(
+    [call('mget'), call('msetnx', ', 1'), call('msetnx', ', 2'), call('mget')],
+    [[null], 1n, 0n, ['1']],
+  );
+  assert.deepEqual([call('mset', ', 3'), call('mget')], ['+OK', ['3']]);
 });
 
 scripts('it has no files, process or bytecode, and leaves nothing for the next script', () => {

@@ -10,8 +10,8 @@ import { CommandError, resultOf } from '../results.ts';
 import type { ErrorResult, Result } from '../results.ts';
 import { isMostlyRuns, loadedCounters } from '../stored-form.ts';
 import { DATA_COMMANDS } from './data.ts';
-import { bounded, ofCollections, optionOf, reading, writing } from './spec.ts';
-import type { Args, CommandSpecs } from './spec.ts';
+import { arrayOf, bounded, lookup, ofCollections, optionOf, reading, writing } from './spec.ts';
+import type { Args, CommandSpec, CommandSpecs } from './spec.ts';
 
 export type Script = { readonly source: Uint8Array; readonly keys: Args; readonly argv: Args };
 
@@ -36,10 +36,21 @@ export type ScriptEngine = {
 };
 
 export const NO_ENGINE = 'ERR this node has no engine for scripts';
-const OTHER_KEY = 'ERR a script may use only one key, which must be passed as KEYS[1]';
+/** phpredis returns `false` for an error that starts with `ERR`, and its callers take that for a result. */
+const OTHER_KEY = 'CROSSSLOT a script may use only one key, which must be passed as KEYS[1]';
 
-/** Those whose further arguments are keys. */
-const OF_MANY_KEYS: ReadonlySet<string> = new Set(['del', 'unlink', 'exists', 'touch']);
+/** Those whose further arguments are keys, or pairs of a key and a value. */
+const OF_MANY_KEYS: ReadonlySet<string> = new Set(
+  'del unlink exists touch mget mset msetnx'.split(' '),
+);
+
+/** A script may also call these commands of several keys, with its own key alone. */
+const CALLABLE: ReadonlyMap<string, CommandSpec> = new Map([
+  ...DATA_COMMANDS,
+  ['mget', lookup(0, (draft) => arrayOf([draft.type === 'string' ? draft.string()! : null]))],
+  ['mset', { ...DATA_COMMANDS.get('set')!, argsMax: 1 }],
+  ['msetnx', DATA_COMMANDS.get('setnx')!],
+]);
 
 /** The key of a script, which only the commands that it calls may touch. */
 type Target = { readonly draft: Draft; readonly environment: Environment };
@@ -56,14 +67,14 @@ function* called(
     const parts = [Math.floor(nowMs / 1000), Math.floor((nowMs % 1000) * 1000)];
     return { type: 'array', items: parts.map((part) => bytesOfString(String(part))) };
   }
-  const spec = DATA_COMMANDS.get(name);
+  const spec = CALLABLE.get(name);
   if (spec === undefined) {
     throw new CommandError(
       `ERR Unknown Redis command called from script: '${name}' is not among those that ` +
         'src/docs/redis.md lists for scripts',
     );
   }
-  if (args.length > 0 && OF_MANY_KEYS.has(name)) throw new CommandError(OTHER_KEY);
+  if (args.length > spec.argsMax && OF_MANY_KEYS.has(name)) throw new CommandError(OTHER_KEY);
   if (key === undefined || args.length < spec.argsMin || args.length > spec.argsMax) {
     throw new CommandError('ERR Wrong number of args calling Redis command from script');
   }
