@@ -5,6 +5,7 @@
 import * as assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -150,6 +151,25 @@ inFullRun('clients leave a node behind a network partition', async () => {
   await served('a');
   assert.match(nodes.a.log(), /redis\.failover/);
   await assertNoneLost();
+});
+
+inFullRun('node-redis reads from a replica, with a token for one prefix', async () => {
+  const roles = '--role write:app: --role read:switch-master'.split(' ');
+  const added = await cli(['token', 'add', '--file', tokens, '--name', 'app', ...roles]);
+  const [port] = await freePorts(1);
+  await startNode(['--listen=127.0.0.1:0', `--redis=${port}`, `--data=${join(dir, 'replica')}`]);
+  const options = { password: added.stdout.trim() };
+  const redis = createRequire(join(dir, 'package.json'))('redis').createSentinel({
+    name: 'coterie',
+    sentinelRootNodes: [{ host: '127.0.0.1', port }],
+    nodeClientOptions: options,
+    sentinelClientOptions: options,
+    replicaPoolSize: 1,
+  });
+  ends.push(() => redis.destroy());
+  await redis.on('error', () => undefined).connect();
+  await redis.set('app:k', 'v');
+  assert.equal(await redis.get('app:k'), 'v');
 });
 
 inFullRun('with redisAdvertise, a certificate needs only a DNS name', async () => {

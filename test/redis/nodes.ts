@@ -3,13 +3,13 @@ import { eventually } from '../eventually.ts';
 import { startCluster } from '../nodes.ts';
 import { respClient } from './resp-client.ts';
 
-/** `options` are those of `startNode`. */
+/** `options` are those of `startCluster`. */
 export const startNodes = async (count, options = {}) => {
-  const cluster = await startCluster(count, {
+  const cluster = await startCluster(count, (id, at) => ({
     redis: '127.0.0.1:0',
     logLevel: 'error',
-    ...options,
-  });
+    ...(typeof options === 'function' ? options(id, at) : options),
+  }));
   const { nodes } = cluster;
   const connections = [];
   const end = () => {

@@ -99,6 +99,7 @@ stories('a node that is not writable names no master, and runs nothing after the
   cutOff();
   untilWritable(false);
   for (const question of [WHERE, 'SENTINEL MASTER coterie']) {
+    assert.deepEqual(connect().send('SENTINEL REPLICAS coterie'), [['*']]);
     const client = connect();
     assert.deepEqual(client.send('PING', 'SENTINEL MASTERS', question, 'PING'), ['+PONG', ['*']]);
     assert.equal(client.state, 'ended');

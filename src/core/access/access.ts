@@ -8,6 +8,9 @@
  */
 import type { Key } from '../base/ids.ts';
 import { keyOfBytes } from '../base/ids.ts';
+import { isSentinelEvent } from '../base/sentinel-events.ts';
+import { prefixOf } from '../base/topics.ts';
+import type { TopicKind } from '../base/topics.ts';
 import { parseCount } from '../input/quantities.ts';
 import { parseChoice } from '../input/words.ts';
 
@@ -46,6 +49,18 @@ export const allows = (grants: readonly Grant[], need: Need): boolean =>
       role === 'admin' ||
       (ROLES.indexOf(role) >= ROLES.indexOf(need.role) &&
         (need.type === 'some-prefix' || (need.key ?? '').startsWith(prefix))),
+  );
+
+/** What a subscriber needs. A node with `redisSentinel` delivers nothing on Sentinel's channels. */
+export const needsOfTopics = (
+  kind: TopicKind,
+  names: readonly string[],
+  isSentinel: boolean,
+): readonly Need[] =>
+  names.map((name) =>
+    isSentinel && isSentinelEvent(kind, name)
+      ? { type: 'anyone' }
+      : { type: 'role', role: 'read', key: prefixOf(kind, name) },
   );
 
 /** `role` or `role:prefix`. Throws RangeError. */

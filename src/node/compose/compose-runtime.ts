@@ -19,6 +19,7 @@ export type RuntimeComponents = Omit<NodeBasics, 'send' | 'nextNumber'> &
     readonly storage: Storage;
     readonly prefixDefaults: PrefixDefaults;
     readonly scripts: NodeParts['scripts'];
+    readonly isSentinel: boolean;
     readonly logKeys: NonNullable<NodeParts['logKeys']>;
     /** The number of this life's first request. */
     readonly firstRequest: number;
@@ -38,6 +39,7 @@ type Parts = Pick<
   | 'storage'
   | 'prefixDefaults'
   | 'scripts'
+  | 'isSentinel'
 >;
 
 export const composeRuntime = (parts: Parts, life: Life, hooks: NodeHooks): RuntimeComponents => {
@@ -52,6 +54,7 @@ export const composeRuntime = (parts: Parts, life: Life, hooks: NodeHooks): Runt
     random,
     digest,
     scripts,
+    isSentinel: parts.isSentinel === true,
     logKeys,
     prefixDefaults,
     trace,

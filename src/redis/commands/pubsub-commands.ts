@@ -11,11 +11,11 @@ import { CommandError, TOO_LARGE } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { messageBytesMaxOf } from '../../node/runtime/config/config-checks.ts';
 import type { OperationReply } from '../../wire/operation-messages.ts';
-import { failureOf } from '../requests/failures.ts';
+import { errorOf, failureOf } from '../requests/failures.ts';
 import { LETTERS } from './message-writer.ts';
 import { arrayOf, failing, shown, unknownSubcommand } from './plan.ts';
 import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts';
-import { FEW_NAMES_MAX, needsOfTopics } from './subscriptions.ts';
+import { FEW_NAMES_MAX } from './subscriptions.ts';
 
 const flags = ['pubsub'];
 /** Room for the command's name and the channel. */
@@ -33,6 +33,7 @@ const nameOf = (bytes: Uint8Array): string => {
 const receiptOf = (reply: OperationReply, connection: RedisConnection): Result => {
   if (reply.type !== 'failed') return reply.results[0]!;
   if (reply.code === 'VALUE_TOO_LARGE') return failureOf(reply, 'write');
+  if (reply.code === 'FORBIDDEN') return errorOf(`NOPERM ${reply.message}`);
   connection.server.statistics.droppedMessages += 1;
   // This node would drop all further messages too, so the client has to find another.
   if (reply.code === 'GOING_AWAY') connection.quitAfterInput();
@@ -78,7 +79,7 @@ const subscribe = (kind: TopicKind): PortCommand => ({
     const names = yield* mapped(args, nameOf);
     return {
       type: typeOfChange(names.length),
-      needs: needsOfTopics(kind, names),
+      needs: subscriptions.needsOf(kind, names),
       run: () => subscriptions.subscribe(kind, names),
     };
   },
@@ -97,7 +98,10 @@ const unsubscribe = (kind: TopicKind): PortCommand => ({
   },
 });
 
-function* pubsub([subcommand, ...args]: Args, { server }: RedisConnection): Slices<Plan> {
+function* pubsub(
+  [subcommand, ...args]: Args,
+  { server, subscriptions }: RedisConnection,
+): Slices<Plan> {
   const { topics } = server.node;
   const name = optionOf(subcommand!);
   const kind = name.startsWith('shard') ? 'shard' : 'channel';
@@ -120,7 +124,7 @@ function* pubsub([subcommand, ...args]: Args, { server }: RedisConnection): Slic
           found.reduce((sum, { length }) => sum + length, 0),
         );
       };
-      return { type: 'local', needs: needsOfTopics('pattern', [pattern]), run };
+      return { type: 'local', needs: subscriptions.needsOf('pattern', [pattern]), run };
     }
     case 'numsub':
     case 'shardnumsub': {
@@ -131,14 +135,14 @@ function* pubsub([subcommand, ...args]: Args, { server }: RedisConnection): Slic
         );
         return arrayOf(items);
       };
-      return { type: 'local', needs: needsOfTopics(kind, names), run };
+      return { type: 'local', needs: subscriptions.needsOf(kind, names), run };
     }
     case 'numpat': {
       if (names.length > 0) throw new CommandError(wrongArity('pubsub|numpat'));
       const run = function* (): Slices<Result> {
         return BigInt((yield* topics.namesInSite('pattern', '*')).length);
       };
-      return { type: 'local', needs: needsOfTopics('pattern', ['*']), run };
+      return { type: 'local', needs: subscriptions.needsOf('pattern', ['*']), run };
     }
     default:
       throw unknownSubcommand('pubsub', subcommand!);

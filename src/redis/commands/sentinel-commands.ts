@@ -4,6 +4,7 @@ import { optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { CommandError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import { placeText } from '../../core/input/addresses.ts';
 import type { HostAndPort } from '../../core/input/addresses.ts';
 import { Pushes } from '../resp/reply-writer.ts';
 import { arrayOf, local, mapOf, unknownSubcommand } from './plan.ts';
@@ -28,13 +29,26 @@ const stateOf = ({ host, port }: HostAndPort): Result =>
     ['num-other-sentinels', '0'],
   ]);
 
+/** A client that reads from replicas gets the node itself, as the replica of itself. */
+const replicaOf = ({ host, port }: HostAndPort): Result =>
+  mapOf([
+    ['name', placeText({ host, port })],
+    ['ip', host],
+    ['port', String(port)],
+    ['flags', 'slave'],
+    ['master-link-status', 'ok'],
+    ['master-host', host],
+    ['master-port', String(port)],
+  ]);
+
 /** Each subcommand has a number of arguments and an answer. */
 const SUBCOMMANDS = new Map<string, readonly [number, Answer]>([
   ['get-master-addr-by-name', [1, (master) => master && addressOf(master)]],
   ['master', [1, (master) => master && stateOf(master)]],
   ['masters', [0, (master) => (master ? arrayOf([stateOf(master)]) : NONE)]],
   ['sentinels', [1, () => NONE]],
-  ['replicas', [1, () => NONE]],
+  ['replicas', [1, (master) => (master ? arrayOf([replicaOf(master)]) : NONE)]],
+  // Predis asks by this older name, and cannot read from a replica whose ROLE is `master`.
   ['slaves', [1, () => NONE]],
 ]);
 

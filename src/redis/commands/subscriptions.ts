@@ -1,9 +1,10 @@
 /** The subscriptions of one Redis connection, and the messages that wait to be written to it. */
+import { needsOfTopics } from '../../core/access/access.ts';
 import type { Need } from '../../core/access/access.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
 import { eachOf, mapped, whole } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
-import { TOPIC_KINDS, byKind, prefixOf } from '../../core/base/topics.ts';
+import { TOPIC_KINDS, byKind } from '../../core/base/topics.ts';
 import type { Delivery, TopicKind } from '../../core/base/topics.ts';
 import { TOO_LARGE } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
@@ -33,9 +34,6 @@ type Change = { readonly confirmations: readonly (readonly Result[])[]; readonly
 
 /** A command of so many names runs at once. */
 export const FEW_NAMES_MAX = 64;
-
-export const needsOfTopics = (kind: TopicKind, names: readonly string[]): readonly Need[] =>
-  names.map((name) => ({ type: 'role', role: 'read', key: prefixOf(kind, name) }));
 
 export class Subscriptions implements MailboxReader {
   readonly #server: RedisServer;
@@ -78,7 +76,11 @@ export class Subscriptions implements MailboxReader {
 
   /** What the connection's token has to keep granting. */
   get needs(): readonly Need[] {
-    return TOPIC_KINDS.flatMap((kind) => needsOfTopics(kind, [...this.#names[kind]]));
+    return TOPIC_KINDS.flatMap((kind) => this.needsOf(kind, [...this.#names[kind]]));
+  }
+
+  needsOf(kind: TopicKind, names: readonly string[]): readonly Need[] {
+    return needsOfTopics(kind, names, this.#server.sentinel !== undefined);
   }
 
   /** With more than FEW_NAMES_MAX, no other command may run until it is answered. */

@@ -1,5 +1,6 @@
 /** Takes messages to the subscribers at this node, and to the nodes that have others (RULES P3). */
 import type { NodeId, StartId } from '../../../core/base/ids.ts';
+import { isSentinelEvent } from '../../../core/base/sentinel-events.ts';
 import { BYTES_PER_STEP, ENTRY_STEPS, eachOf } from '../../../core/base/slices.ts';
 import type { Slices } from '../../../core/base/slices.ts';
 import type { Message } from '../../../core/base/topics.ts';
@@ -25,6 +26,7 @@ export type MessageRouterDependencies = {
   readonly topics: TopicTable;
   readonly mailboxes: Mailboxes;
   readonly turns: Turns;
+  readonly isSentinel: boolean;
 };
 
 export type Route = {
@@ -124,6 +126,8 @@ export class MessageRouter {
     if (sequence <= (this.#heard.get(start) ?? this.#heardBefore.get(start) ?? 0)) return;
     this.#heard.set(start, sequence);
     for (const peer of onward) this.#budgets.send(peer, { ...published, onward: [] });
+    // A node without `redisSentinel`, or of an older release, lets its clients publish these.
+    if (this.#dependencies.isSentinel && isSentinelEvent(message.kind, message.channel)) return;
     const work = this.#deliverToMatching(message);
     this.#arrivals.add({ work, done: [], before: undefined, after: undefined });
     if (this.#arrivals.size === 1) this.#deliverArrivals();

@@ -2,6 +2,7 @@
 import { publishMachine } from '../../../../actors/pubsub.ts';
 import type { PublishInput } from '../../../../actors/pubsub.ts';
 import type { Key, NodeId } from '../../../core/base/ids.ts';
+import { isSentinelEvent } from '../../../core/base/sentinel-events.ts';
 import type { Slices } from '../../../core/base/slices.ts';
 import type { FinalReply } from '../../../wire/client-messages.ts';
 import type { RequestId } from '../../../wire/peer-messages.ts';
@@ -21,6 +22,7 @@ export type PublishRequestsDependencies = {
   readonly nursery: Nursery;
   readonly mailboxes: Mailboxes;
   readonly turns: Turns;
+  readonly isSentinel: boolean;
 };
 
 type Unsent = { readonly routing: Slices<Route>; route?: Route };
@@ -40,6 +42,10 @@ export class PublishRequests {
 
   start(publish: PublishRequest, timeoutMs: number, hear: Answer): void {
     const { kind, channel, payload } = publish;
+    if (this.#dependencies.isSentinel && isSentinelEvent(kind, channel)) {
+      const message = `with the setting redisSentinel, the channel ${channel} is reserved for Sentinel's events`;
+      return hear(failed('FORBIDDEN', message));
+    }
     const valueBytesMax = publish.payloadBytesMax ?? this.#dependencies.config.valueBytesMax;
     if (payload.length > valueBytesMax) {
       const message = `a message is at most ${valueBytesMax} bytes, found ${payload.length} (see the setting valueBytesMax)`;

@@ -4,6 +4,7 @@
  *   subscribe ──▶ TopicTable ──▶ Announcer ──topics──▶ PeerTopics ──▶ TopicTable   (at every node)
  *   Mailboxes ◀── MessageRouter ◀──message── LinkBudgets ◀── MessageRouter ◀── publish
  */
+import { needsOfTopics } from '../../../core/access/access.ts';
 import { prefixOf } from '../../../core/base/topics.ts';
 import { PUBSUB } from '../../../core/ring/features.ts';
 import type { SubscribeRequest } from '../../../wire/pubsub-messages.ts';
@@ -58,7 +59,7 @@ export const pubsub = (dependencies: Dependencies): Capability => {
         handle: (request, answer, { leftMs }) => publishes.start(request, leftMs, answer),
       },
       subscribe: {
-        needs: ({ kind, names }) => names.flatMap((name) => roleOn('read', prefixOf(kind, name))),
+        needs: ({ kind, names }) => needsOfTopics(kind, names, dependencies.isSentinel),
         feature: () => PUBSUB,
         handle: (request, answer, { leftMs }) => subscribe(request, answer, leftMs),
       },
