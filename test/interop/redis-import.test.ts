@@ -303,6 +303,20 @@ importing('logs in, also over TLS and as a user who may only read some keys', as
   assert.equal((await reportOf(secure, [], { NODE_EXTRA_CA_CERTS: join(dir, 'CA') })).copied, 2);
 });
 
+importing('for an RDB file it advises a temporary server, and imports from that', async () => {
+  await source.pipeline(['SET k v', 'SAVE']);
+  const folder = (await source.call('CONFIG GET dir'))[2].slice(1);
+  const file = join(folder, 'dump.rdb');
+  const bare = (...args) => promisify(execFile)(process.execPath, [MAIN, 'import', ...args]);
+  await assert.rejects(bare(file), { code: 2, stderr: /not an RDB file.* temporary Valkey/ });
+  await assertFails(run(file), 2, /not an RDB file/);
+  await assert.rejects(bare(), { code: 2, stderr: /required option '--from/ });
+  await assertFails(run(redis.url, ['more']), 2, /too many arguments/);
+  using temporary = await startRedis(['--dir', folder, '--dbfilename', 'dump.rdb']);
+  await reportOf(temporary.url);
+  assert.equal(await target.call('GET k'), '$v');
+});
+
 importing('says what is wrong with the source, without the password', async () => {
   const url = withLogin(redis.url, `:${IN_URL}`);
   await assertFails(run(url), 3, /takes no password/);

@@ -16,7 +16,7 @@ import { SendWindow } from '../shared/send-window.ts';
 import { finishingKeys } from '../shared/signals.ts';
 import { note, printable } from '../shared/terminal.ts';
 import { keyLimitsOf } from './key-limits.ts';
-import { sourceAddressOf } from './source-address.ts';
+import { checkSource, sourceAddressOf } from './source-address.ts';
 import { SourceConnection } from './source-connection.ts';
 import { hasLostPrimary, infoOf, keysOf, notesOn, readKey } from './source-keys.ts';
 import { KeyWriter } from './write-key.ts';
@@ -52,11 +52,13 @@ export const addImportCommand = (program: Command): void => {
     .description(
       'import strings and collections from a running Redis, replacing keys of the same name',
     )
-    .requiredOption(
+    .option(
       '--from <url>',
       'redis[s]://[user:password@]host[:port][/database] (or the password in REDISCLI_AUTH)',
     )
     .option('--match <pattern>', 'only the keys that match this pattern, as in KEYS')
+    .allowExcessArguments()
+    .hook('preAction', checkSource)
     .action((flags: ImportFlags) => withClient(flags, (client) => runImport(client, flags)));
 };
 
