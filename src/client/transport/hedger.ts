@@ -8,6 +8,7 @@ import type { HedgeKind } from '../../core/load/hedging.ts';
 import { HedgeQueue } from '../../host/hedge-queue.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { GetRequest, PutRequest } from '../../wire/client-messages.ts';
+import { Newest } from '../datatypes/newest.ts';
 import type { NodeConnection } from './node-connection.ts';
 import type { Call, Ending, Transport } from './transport.ts';
 
@@ -20,8 +21,8 @@ export type HedgerParts = {
   readonly clock: Clock;
   /** The nodes to which a request for `key` would go, if none were avoided. */
   readonly usualNodesOf: (key: Key) => readonly NodeId[];
-  /** The connections to owners of `key` that can take a request now. */
-  readonly connectionsTo: (key: Key) => readonly NodeConnection[];
+  /** The connections to owners of `key` that can take a request now in place of `silent`. */
+  readonly connectionsTo: (key: Key, silent: NodeId) => readonly NodeConnection[];
   /** Called when a node has been avoided for so long that the client should leave it. */
   readonly overdue: () => void;
 };
@@ -31,6 +32,11 @@ export type EndTiming = (isServed: boolean) => void;
 
 type Avoided = { readonly sinceMs: number; timer: Timer; state: 'silent' | 'overdue' | 'heard' };
 
+/** The unhedged puts of one key: how many are open, and until when an abandoned one counts. */
+type Pin = { open: number; untilMs: number };
+
+const PINS_MAX = 10_000;
+const ABANDONED_MS = 5000;
 /** Longer than an everyday pause. */
 const FROZEN_MS = 500;
 /** As long as a request with the default timeout waits before its speculative retry. */
@@ -44,6 +50,7 @@ export class Hedger {
   readonly #budget = new HedgeBudget('empty');
   readonly #queues: Readonly<Record<HedgeKind, HedgeQueue<() => void>>>;
   readonly #avoided = new Map<NodeId, Avoided>();
+  readonly #pins = new Newest<Key, Pin>(PINS_MAX);
   #requests = 0;
   #isStopped = false;
 
@@ -86,14 +93,36 @@ export class Hedger {
     build: () => GetRequest | PutRequest,
     ended: (ending: Ending) => void,
   ): Call | undefined {
-    const connection = this.#parts
-      .connectionsTo(key)
-      .find(({ node }) => node !== silent && !this.isAvoided(node!));
-    if (connection === undefined || this.#isStopped) return undefined;
+    if (this.#isStopped || this.#isPinned(key)) return undefined;
+    const all = this.#parts.connectionsTo(key, silent);
+    // An avoided node may well answer before one that has only just gone silent.
+    const lastResort = this.isAvoided(silent) ? undefined : all[0];
+    const connection = all.find(({ node }) => !this.isAvoided(node!)) ?? lastResort;
+    if (connection === undefined) return undefined;
     const asked = connection.ask({ ...build(), hedge: silent }, (answer) => {
       if (answer.type !== 'part') ended(this.#isStopped ? { type: 'closed' } : answer);
     });
     return { cancel: () => void asked.cancel(), asked: () => [connection.node!] };
+  }
+
+  /**
+   * Keeps the later requests for `key` on their usual route while an unhedged put of it may wait at
+   * a silent node. A delete could otherwise overtake that put. Call the result when the put ends.
+   */
+  pin(key: Key): (isAbandoned: boolean) => void {
+    const pin = this.#pins.get(key) ?? { open: 0, untilMs: 0 };
+    pin.open += 1;
+    this.#pins.set(key, pin);
+    return (isAbandoned) => {
+      pin.open -= 1;
+      if (isAbandoned) pin.untilMs = this.#parts.clock.monotonicMs() + ABANDONED_MS;
+      if (!this.#isPinned(key)) this.#pins.delete(key);
+    };
+  }
+
+  #isPinned(key: Key): boolean {
+    const pin = this.#pins.get(key);
+    return pin !== undefined && (pin.open > 0 || this.#parts.clock.monotonicMs() < pin.untilMs);
   }
 
   /** Returns an avoided node if a request for `key` would otherwise have to go to one. */

@@ -154,6 +154,7 @@ class Operation {
   #silenceMs = 0;
   #hedgedBytes = 0;
   #hedge: Hedge | undefined;
+  #unpin: ((isAbandoned: boolean) => void) | undefined;
   /** Tries that left this process. */
   #sent = 0;
   #failures = 0;
@@ -214,7 +215,7 @@ class Operation {
   /** Takes a detour if the usual route leads to an avoided node, and another owner can be asked. */
   #tryFirst(): void {
     const one = this.#newTry();
-    const { key } = this.#plan;
+    const { key, hedging } = this.#plan;
     const silent = this.#hedger?.blockerOf(key!);
     if (silent !== undefined) {
       const build = (): GetRequest | PutRequest => {
@@ -224,6 +225,7 @@ class Operation {
       one.call = this.#hedger!.askOther(key!, silent, build, (it) => this.#ended(one, it));
       one.isDetour = one.call !== undefined;
     }
+    if (hedging?.mayHedge === false) this.#unpin = this.#hedger?.pin(key!);
     if (!one.isDetour) this.#try(undefined, one);
   }
 
@@ -453,6 +455,7 @@ class Operation {
 
   #succeed(reply: Answered, why: 'unwanted' | undefined): void {
     this.#hedge?.end(true);
+    this.#unpin?.(false);
     this.#stop(why);
     this.#resolve(reply);
   }
@@ -462,6 +465,7 @@ class Operation {
     this.#hedge?.end(false);
     this.#stop();
     const { code, message, details, cause, outcome } = error;
+    this.#unpin?.(outcome === 'unknown');
     const isKnown = outcome === 'unknown' || !this.#hedge?.mayHaveWritten;
     const unknown = { ...details, outcome: 'unknown' };
     this.#reject(isKnown ? error : new CoterieError(code, message, unknown, cause));

@@ -113,6 +113,7 @@ const welcomeOf = (
       frameBytesMax: config.links.clientFrameBytesMax,
       inFlightMax: config.inFlightMax,
       heartbeatMs: config.links.heartbeatMs,
+      hedgesPercentMax: config.hedgesPercentMax,
       manyMax: MANY_MAX,
       watchesMax: config.watches.perConnectionMax,
     },

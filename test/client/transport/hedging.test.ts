@@ -15,11 +15,12 @@ const last = (side) => side.heard.at(-1).request;
 const typesOf = (side) => side.heard.splice(0).map(({ request }) => request.type);
 
 /** All three nodes own every key. The client talks to `a`, and has timed so many reads and saves. */
-const warm = async (requests = 100) => {
+const warm = async (requests = 100, older = undefined) => {
   const md5 = () => new Uint8Array(16);
-  const made = world(['ws://a:1'], {}, (seeds, options) => {
-    return new RingTransport(seeds, { ...options, md5, gets: 'owner', hedging: true });
-  });
+  const transportTo = (seeds, options) =>
+    new RingTransport(seeds, { ...options, md5, gets: 'owner', hedging: true });
+  const welcomeOf = (node) => (node === older ? {} : { limits: { hedgesPercentMax: 10 } });
+  const made = world(['ws://a:1'], {}, transportTo, { welcomeOf });
   const { client, clock, dialled, learn } = made;
   learn.push(...NODES.map(({ address }) => address));
   const first = client.get('k');
@@ -95,11 +96,10 @@ hedging('a request that the other node rejects takes its usual route at once', a
     [REFUSED, 1],
     [failed('TIMEOUT'), 2],
   ]) {
-    const putting = client.put('k', 'v');
+    void client.put(`key ${attempt}`, 'v');
     answer(b, refusal);
     assert.deepEqual([last(a).putId, last(a).attempt], [last(b).putId, attempt]);
     assert.equal(last(a).hedge, undefined);
-    void putting;
   }
 });
 
@@ -173,6 +173,42 @@ hedging('a client that has written with W = 1 stays with its node', async () => 
   void client.get('k');
   await clock.advance(1000);
   assert.deepEqual(b.heard, []);
+});
+
+hedging('nothing is hedged from or to a node of an older release', async () => {
+  for (const older of ['a', 'b']) {
+    const { client, clock, b } = await warm(100, older);
+    void client.get('k');
+    await clock.advance(1000);
+    assert.deepEqual(b.heard, []);
+  }
+});
+
+hedging('no request overtakes an open or abandoned put of its key', async () => {
+  for (const timeoutMs of [5000, 30]) {
+    const { client, clock, b, silence } = await warm();
+    client.put('pinned', 'v', { timeoutMs }).catch(() => undefined);
+    await clock.advance(50);
+    void client.get('pinned');
+    await clock.advance(50);
+    await silence();
+    void client.delete('pinned');
+    await clock.advance(50);
+    assert.deepEqual(
+      b.heard.map(({ request }) => request.key),
+      ['k'],
+    );
+  }
+});
+
+hedging('a silent detour is hedged to the avoided node, which may resume first', async () => {
+  const { client, clock, a, silence } = await warm();
+  await silence();
+  const reading = client.get('k');
+  await clock.advance(5);
+  assert.equal(last(a).hedge, 'b');
+  answer(a, value('from a'));
+  assert.equal((await reading).text(), 'from a');
 });
 
 hedging('at most one request in ten is hedged', async () => {
