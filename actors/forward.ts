@@ -10,7 +10,7 @@
  */
 import { assign, setup } from 'xstate';
 import type { NodeId } from '../src/core/base/ids.ts';
-import { ERROR_KINDS, combinedRefusal } from '../src/core/base/errors.ts';
+import { ERROR_KINDS, combinedRefusal, isCacheFull } from '../src/core/base/errors.ts';
 import type { FailedReply, PutCommand, PutReply, RequestId } from '../src/wire/peer-messages.ts';
 
 export type ForwardEvent =
@@ -147,7 +147,7 @@ const again = (put: PutCommand, tried: number): PutCommand => ({
 const isFinal = (reply: PutReply, isOfApplier: boolean): boolean => {
   if (reply.type === 'applied' || (isOfApplier && reply.code === 'OVERLOADED')) return true;
   const { retryable, outcome } = ERROR_KINDS[reply.code];
-  return !retryable || (reply.details['outcome'] ?? outcome) === 'unknown';
+  return !retryable || isCacheFull(reply) || (reply.details['outcome'] ?? outcome) === 'unknown';
 };
 
 /** A refusal is not final for the put while another node that was asked may still write it. */

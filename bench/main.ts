@@ -70,6 +70,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   memory: { measures: 'memory of a node at rest', run: () => import('./memory/main.ts') },
   soak: { measures: 'memory and latency under a long load', run: () => import('./soak/main.ts') },
   churn: { measures: 'disk space under short-lived keys', run: () => import('./churn/main.ts') },
+  eviction: {
+    measures: 'logins, refusals and disk space while a cache is flooded',
+    run: () => import('./churn/eviction.ts'),
+  },
   overwrite: {
     measures: 'disk space while values of mixed sizes are overwritten',
     run: () => import('./churn/overwrite.ts'),

@@ -75,7 +75,8 @@ const megabytesIn = (dir: string): number => {
 /** Returns samples of the first node, which holds every key. */
 const run = async (nodes: Nodes): Promise<readonly object[]> => {
   const redis = new Redis(nodes.redisUrls[0]!);
-  const db = connect(nodes.addresses[0]!, { addresses: 'given' });
+  const urls = nodes.addresses.slice(0, flags.down ? 2 : 3);
+  const dbs = urls.map((url) => connect(url, { addresses: 'given' }));
   const rows: object[] = [];
   const open = new Set<Promise<unknown>>();
   let [sent, stored, failed] = [0, 0, 0];
@@ -84,7 +85,7 @@ const run = async (nodes: Nodes): Promise<readonly object[]> => {
     await redis.del('churn');
     if (flags.down) await nodes.end(2, 'SIGKILL');
     const begunMs = performance.now();
-    let before = { atMs: begunMs, stored: 0, reaped: 0 };
+    let before = { atMs: begunMs, stored: 0, reaped: 0, swept: 0 };
     for (let sample = 1; sample <= flags.samples; sample++) {
       const until = (sample * flags.seconds) / flags.samples;
       for (let seconds = 0; seconds < until;) {
@@ -103,7 +104,9 @@ const run = async (nodes: Nodes): Promise<readonly object[]> => {
         }
       }
       await Promise.all(open);
-      const { reaped } = (await db.status()).reaping;
+      const reports = await Promise.all(dbs.map(async (db) => (await db.status()).reaping));
+      const { reaped } = reports[0]!;
+      const swept = reports.reduce((sum, { expired = 0 }) => sum + expired, 0);
       const fileMB = megabytesIn(join(folder.path, 'n1'));
       const atMs = performance.now();
       const perSecond = (count: number): number =>
@@ -111,18 +114,19 @@ const run = async (nodes: Nodes): Promise<readonly object[]> => {
       rows.push({
         second: Math.round((atMs - begunMs) / 1000),
         'stored/s': perSecond(stored - before.stored),
+        'swept/s': perSecond(swept - before.swept),
         'reaped/s': perSecond(reaped - before.reaped),
         failed,
         held: stored - reaped,
         fileMB,
       });
-      before = { atMs, stored, reaped };
+      before = { atMs, stored, reaped, swept };
       console.error(`${Math.round(until)} of ${flags.seconds} s`);
     }
     return rows;
   } finally {
     redis.disconnect();
-    await db.close();
+    await Promise.all(dbs.map((db) => db.close()));
   }
 };
 

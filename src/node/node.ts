@@ -45,6 +45,7 @@ import type { NodeParts } from './compose/node-parts.ts';
 import type { RecordStore } from './storage/store/record-store.ts';
 import { composeComponents } from './compose/components.ts';
 import type { Components } from './compose/components.ts';
+import type { CacheSpace } from './storage/store/cache-space.ts';
 import type { MemoryBudget } from './requests/memory/memory-budget.ts';
 import type { Reply } from './cluster/peers/peers-parts.ts';
 import type { Stages } from './runtime/turns/stages.ts';
@@ -258,6 +259,11 @@ export class Node {
 
   get budget(): MemoryBudget {
     return this.#components.budget;
+  }
+
+  /** The limit and the counts of eviction (RULES A28). */
+  get cache(): Pick<CacheSpace, 'limitBytes' | 'usedBytes' | 'counts'> {
+    return this.#components.store.cache;
   }
 
   /** Whether this node has stepped aside (RULES D5). */

@@ -54,6 +54,7 @@ export const factsOf = (
   id: self,
   budget: node.budget,
   activity: node.activity,
+  cache: node.cache,
   stalls: node.stalls,
   topics: node.topics,
   mailboxes: node.mailboxes,

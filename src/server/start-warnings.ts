@@ -5,6 +5,7 @@ import { isWildcard } from '../adapters/strangers.ts';
 import { VERSION } from '../core/base/version.ts';
 import type { NodeParts } from '../node/compose/node-parts.ts';
 import type { Node } from '../node/node.ts';
+import { hasCache } from '../node/requests/coordinator/prefix-defaults.ts';
 import type { Founding } from '../node/storage/meta/book-store.ts';
 import type { Trace } from '../ports/trace.ts';
 import { logMemory } from './memory.ts';
@@ -36,7 +37,7 @@ export const warnOfStart = (
 
 /** Once the node knows its cluster. */
 export const warnOfNode = (
-  { options, config, budgetBytes, doors }: StartPlan,
+  { options, config, budgetBytes, doors, prefixDefaults }: StartPlan,
   node: Node,
   { self, founding, trace }: NodeParts,
 ): void => {
@@ -50,4 +51,9 @@ export const warnOfNode = (
   logMemory(budgetBytes, config, limits, trace);
   for (const door of doors) trace.log('warn', 'security.open', { door });
   for (const why of doubtsOfOptions(options)) trace.log('warn', 'node.ambiguous-setting', { why });
+  if (config.replica.evictBytes > 0 && !hasCache(prefixDefaults)) {
+    const why =
+      'replica.evictBytes is ignored, since no prefix has evict: add defaults like cache:=evict';
+    trace.log('warn', 'node.ambiguous-setting', { why });
+  }
 };

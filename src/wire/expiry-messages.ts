@@ -1,5 +1,8 @@
-/** What nodes ask each other before an expired typed key is deleted (RULES A18). */
+/** What nodes ask each other before they delete an expired typed key (RULES A18) or a cached one (A28). */
 import type { Key } from '../core/base/ids.ts';
+
+/** The `expiredAt` of all entries of a question about an eviction. */
+export const EVICTED = -1;
 
 /** A typed key that expired at `expiredAt`, with the header of the sender's record. */
 export type ExpiredEntry = {
@@ -24,6 +27,8 @@ export type ExpiryAnswer = {
   readonly request: number;
   readonly confirmed: readonly Key[];
   readonly objected: readonly Key[];
+  /** About an eviction: the objected keys whose prefix lacks `evict`. Older releases leave it out. */
+  readonly uncached?: readonly Key[] | undefined;
 };
 
 export type ExpiryMessage = ExpiryQuestion | ExpiryAnswer;

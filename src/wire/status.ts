@@ -105,6 +105,8 @@ export type Status = {
   readonly readRepairs: ReadRepairReport;
   /** Deletes forgotten by agreement, and what keeps others. */
   readonly reaping: ReapReport;
+  /** Absent unless a prefix of the answering node has `evict`. */
+  readonly eviction?: EvictionReport | undefined;
   /** What clients waited for of late, and the slices background work has for it. */
   readonly admission: AdmissionReport;
   /** Whether the others have refused this node since its start: its secret or certificate is wrong. */
@@ -287,6 +289,17 @@ export type ReapReport = {
   readonly expired?: number;
   /** Deleted and expired keys here, and their growth. They are counted while reaping is blocked. */
   readonly deadKeys?: { readonly count: number; readonly perHour: number } | undefined;
+};
+
+export type EvictionReport = {
+  /** The setting `replica.evictBytes`, and the size of the data file less its free pages. */
+  readonly limitBytes: number;
+  readonly usedBytes: number;
+  /** The keys that this node has evicted since it started, and the writes that it has refused. */
+  readonly evicted: number;
+  readonly refused: number;
+  /** The owners that prevent the eviction of keys under `prefix`, since their defaults differ. */
+  readonly objections: readonly { readonly node: NodeId; readonly prefix: string }[];
 };
 
 export type AdmissionReport = {

@@ -156,7 +156,15 @@ importing('a second run replaces each key whole, and leaves other keys alone', a
   await reportOf(redis.url);
   await source.pipeline(['SREM s a', 'PERSIST s', 'HDEL h f', 'DEL t', 'SADD t y']);
   await target.pipeline(['INCR n', 'HINCRBY h g 1', 'SET own 1']);
-  const expected = { from: `${redis.url}/0`, copied: 4, bytes: 5, gone: 0, skipped: [], notes: [] };
+  const expected = {
+    from: `${redis.url}/0`,
+    copied: 4,
+    bytes: 5,
+    gone: 0,
+    cacheFull: 0,
+    skipped: [],
+    notes: [],
+  };
   assert.deepEqual(await reportOf(redis.url), expected);
   const reads = ['GET n', 'SMEMBERS s', 'TTL s', 'HGETALL h', 'SMEMBERS t'];
   assert.deepEqual(await target.pipeline(reads), await source.pipeline(reads));

@@ -19,6 +19,7 @@ const MERGES: ScenarioOptions = { ...SPLITS, nodes: 3, operations: 80 };
 
 const withRows = ({ side }: Scenario): boolean => side === 'rows';
 const withTypedKeys = ({ side }: Scenario): boolean => side === 'typed';
+const withEviction = ({ evicts }: Scenario): boolean => evicts;
 const withLongLifetimes = (it: Scenario): boolean => withTypedKeys(it) && it.ttlMsMax > 2000;
 const withSlowReaders = (it: Scenario): boolean => {
   const knobs = knobsOf(it.seed);
@@ -900,6 +901,42 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     invariant: 'renewed keys stay',
     options: CALM,
     needs: withTypedKeys,
+  },
+  {
+    name: 'an eviction that drops a key only locally (A28)',
+    changes: [
+      [
+        'src/node/repair/reap/delete-batch',
+        'const putId = hexOf(random.bytes(8));',
+        `if (!this.#terms.countsSelf) {
+          const { store } = this.#dependencies;
+          store.change(() => store.put(store.open(key), 'removed'));
+          return this.#terms.deleted(key);
+        }
+        const putId = hexOf(random.bytes(8));`,
+      ],
+    ],
+    invariant: 'evictions are deletes',
+    options: CALM,
+    needs: withEviction,
+  },
+  {
+    name: 'an eviction that ignores the prefix (A28)',
+    changes: [
+      ['src/node/repair/reap/eviction-service', 'commonStartOf(prefixes)', "''"],
+      ['src/node/repair/reap/eviction-service', '!isCached(prefixDefaults, key) ||', ''],
+      ['src/node/repair/reap/delete-batch', '!isCached(prefixDefaults, key)', 'false'],
+    ],
+    invariant: 'only the cache gives way',
+    options: CALM,
+    needs: withEviction,
+  },
+  {
+    name: 'a full cache that refuses all new keys (A28)',
+    changes: [[REPLICA, '|| isCached?.(key) !== true', '']],
+    invariant: 'only the cache gives way',
+    options: CALM,
+    needs: withEviction,
   },
   {
     name: 'a replaced segment that stays on disk (L3)',

@@ -328,8 +328,40 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // The first owner must miss the last renewal, and sweep before that reaches it.
   {
     name: 'an expired key removed although another node has renewed it (A18)',
-    changes: [['src/node/repair/reap/expired-keys', '!sameRecord(merged, asked) ||', '']],
+    changes: [['src/node/repair/reap/delete-batch', '!sameRecord(merged, asked) ||', '']],
     story: ['test/sim/expiry-stories', 'a key survives a renewal that was missed by'],
+  },
+  // All nodes of a seed have the same prefixes.
+  {
+    name: 'an eviction that no other owner has confirmed (A28)',
+    changes: [['src/node/repair/reap/eviction-terms', 'others.length === 0 ||', 'true ||']],
+    story: ['test/sim/eviction-stories', 'a wrong prefix deletes nothing'],
+  },
+  // What it leaves of a hash is also what a DEL may leave.
+  {
+    name: 'a collection that any owner evicts (A28)',
+    changes: [['src/node/repair/reap/eviction-terms', '!isApplier &&', 'false &&']],
+    story: ['test/sim/eviction-stories', 'applies its operations evicts a hash'],
+  },
+  // Any cached key may go, so no invariant says how many.
+  {
+    name: 'a used size that ignores buffered deletes (A28)',
+    changes: [
+      [
+        'src/node/storage/store/cache-space',
+        'this.#storedBytes + this.#bufferedBytes',
+        'this.#storedBytes',
+      ],
+    ],
+    story: ['test/sim/eviction-stories', 'a slow disk evicts no more'],
+  },
+  // The eviction must be lost on its way to both other owners.
+  {
+    name: 'a DEL that leaves an eviction on one replica (A28)',
+    changes: [
+      ['src/node/features/operations/round', 'open.record.siblings.some(isDeleted)', 'false'],
+    ],
+    story: ['test/sim/eviction-stories', 'a DEL that finds an eviction'],
   },
   // Every node must lose its epochs at once.
   {

@@ -10,6 +10,7 @@ import type { BackupRow } from '../../core/backup/backup.ts';
 import { decodeBundle } from '../../core/backup/bundle.ts';
 import { counted } from '../../core/base/counted.ts';
 import { databaseOf } from '../../core/base/databases.ts';
+import { isCacheFull } from '../../core/base/errors.ts';
 import { byteString, showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { decodeRecord } from '../../core/record/record-bytes.ts';
@@ -148,7 +149,8 @@ const rowRestorer = async (
     }
     const refusal = await writer.write(key, value, isStrong).catch((error: unknown) => {
       if (!(error instanceof CoterieError)) throw error;
-      if (!error.retryable && error.outcome === 'refused') return error.message;
+      if ((!error.retryable || isCacheFull(error)) && error.outcome === 'refused')
+        return error.message;
       throw new CoterieError(error.code, `${showKey(key)}: ${error.message}`, error.details);
     });
     if (refusal !== undefined) throw new RangeError(refusal);

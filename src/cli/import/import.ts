@@ -34,6 +34,8 @@ type Report = {
   bytes: number;
   /** Keys that expired or were deleted during the import. */
   gone: number;
+  /** Keys that a full cache refused. They may be very many, so `skipped` does not name them. */
+  cacheFull: number;
   readonly skipped: { readonly key: string; readonly reason: string }[];
   readonly notes: string[];
 };
@@ -70,6 +72,7 @@ const runImport = async (client: Client, flags: ImportFlags): Promise<void> => {
     copied: 0,
     bytes: 0,
     gone: 0,
+    cacheFull: 0,
     skipped: [],
     notes: [],
   };
@@ -134,6 +137,7 @@ const copyKeys = async (
       report.bytes += outcome.bytes;
       progress.moved(outcome.bytes);
     } else if (outcome.type === 'gone') report.gone += 1;
+    else if (outcome.isCacheFull === true) report.cacheFull += 1;
     else report.skipped.push({ key: nameOf(key), reason: outcome.reason });
     if ('isUnserved' in outcome) unserved += 1;
   };
@@ -151,7 +155,7 @@ const copyKeys = async (
   const workers = await Promise.allSettled(Array.from({ length: KEYS_AT_ONCE }, work));
   progress.end();
   for (const worker of workers) if (worker.status === 'rejected') throw worker.reason;
-  if (total > 0 && report.copied + report.gone + report.skipped.length === 0) {
+  if (total > 0 && report.copied + report.gone + report.cacheFull + report.skipped.length === 0) {
     report.notes.push(`no key matches "${match}": a pattern covers the whole name, as in 'sess:*'`);
   }
   return unserved;
@@ -172,11 +176,12 @@ const interrupted = (error: unknown, copied: number): unknown => {
   return new CoterieError(error.code, `${done}: ${error.message}`, details);
 };
 
-const printText = ({ from, copied, gone, skipped, notes }: Report): void => {
+const printText = ({ from, copied, gone, cacheFull, skipped, notes }: Report): void => {
   for (const { key, reason } of skipped) {
     process.stdout.write(printable(`skipped "${key}": ${reason}\n`));
   }
   const counts = [`${counted(copied, 'key')} copied from ${from}`, `${skipped.length} skipped`];
+  if (cacheFull > 0) counts.push(`${cacheFull} refused by the full cache (replica.evictBytes)`);
   if (gone > 0) counts.push(`${gone} expired or deleted meanwhile`);
   process.stdout.write(`${counts.join(', ')}\n`);
   for (const each of notes) note(each);

@@ -31,6 +31,8 @@ export type Skipped = {
   readonly reason: string;
   /** This node of a Redis Cluster lists the key, but does not serve it. */
   readonly isUnserved?: true;
+  /** The key has an `evict` prefix, and the cluster's cache is full. */
+  readonly isCacheFull?: true;
 };
 /** The key expired or was deleted after it was listed. */
 export type Gone = { readonly type: 'gone' };

@@ -8,6 +8,7 @@ import { expiring, succeeded } from '../../client/calls/commands.ts';
 import type { CommandInput } from '../../client/calls/commands.ts';
 import { CoterieError } from '../../client/index.ts';
 import type { Client, KeyInput } from '../../client/index.ts';
+import { isCacheFull } from '../../core/base/errors.ts';
 import { MEMBERS_MAX } from '../../node/runtime/config/datatype-limits.ts';
 import type { SendWindow } from '../shared/send-window.ts';
 import { bytesIn, skipped } from './source-keys.ts';
@@ -22,6 +23,7 @@ export type Copied = { readonly type: 'copied'; readonly bytes: number };
 
 const ATTEMPTS_MAX = 4;
 const RETRY_AFTER_MS = 500;
+const REMOVED_MEANWHILE = 'it was evicted or deleted while it was being written';
 const ADDED_BY = { hash: 'hset', set: 'sadd', zset: 'zadd', list: 'rpush' } as const;
 
 type Outcome = Copied | Skipped | Gone;
@@ -34,7 +36,7 @@ export class KeyWriter {
   /** Keys of several pieces take turns, since each piece keeps the owners busy. */
   #turn: Promise<unknown> = Promise.resolve();
 
-  /** `ifIncomplete` says what becomes of a key when a later piece is refused. */
+  /** `ifIncomplete` says what becomes of a key when a later piece fails. A full cache deletes it anyway. */
   constructor(
     client: Pick<Client, 'operate'>,
     window: SendWindow,
@@ -67,10 +69,10 @@ export class KeyWriter {
     for (const [at, piece] of pieces.entries()) {
       const outcome = await this.#send(key, piece, at === 0 ? 'replace' : 'add');
       if (outcome.type === 'skipped' && at > 0) {
-        if (this.#ifIncomplete === 'keep')
+        if (this.#ifIncomplete === 'keep' && outcome.isCacheFull !== true)
           return skipped(`${outcome.reason}; the key is incomplete`);
         await this.#client.operate(key, [['del']]);
-        return skipped(`${outcome.reason}; the key was deleted`);
+        return { ...outcome, reason: `${outcome.reason}; the key was deleted` };
       }
       if (outcome.type !== 'copied') return outcome;
       bytes += outcome.bytes;
@@ -107,10 +109,13 @@ export const writeKey = async (
     try {
       const { results } = await client.operate(key, commandsOf(value, ttlMs, how), { timeoutMs });
       results.forEach(succeeded);
+      if (how === 'add' && Number(results[0]) === 0) return skipped(REMOVED_MEANWHILE);
       return { type: 'copied', bytes: bytesIn(value.entries.flat()) };
     } catch (error) {
       if (!(error instanceof CoterieError)) throw error;
       if (error.code === 'VALUE_TOO_LARGE') return skipped(error.message);
+      if (isCacheFull(error) && error.outcome === 'refused')
+        return { ...skipped(error.message), isCacheFull: true };
       const mayRepeat = error.outcome === 'unknown' ? value.type !== 'list' : error.retryable;
       if (!mayRepeat || attempt === ATTEMPTS_MAX) throw error;
       await sleep(attempt * RETRY_AFTER_MS);
@@ -140,5 +145,5 @@ const commandsOf = (
   // An increment makes a string a counter.
   if (type === 'counter') return [['set', ...items], ['incrby', 0], ...expiry];
   const add: CommandInput = [ADDED_BY[type], ...items];
-  return how === 'add' ? [add, ...expiry] : [['del'], add, ...expiry];
+  return [[how === 'add' ? 'exists' : 'del'], add, ...expiry];
 };

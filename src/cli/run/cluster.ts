@@ -27,6 +27,8 @@ type ClusterFlags = {
   readonly siteDelay?: number;
   readonly strong?: readonly string[];
   readonly strongSite?: string;
+  readonly defaults?: readonly string[];
+  readonly replicaEvictBytes?: string;
   readonly data: string;
   readonly port: number;
   readonly memory?: string;
@@ -58,6 +60,12 @@ export const addClusterCommand = (program: Command): void => {
       '--strong-site <site>',
       'home site of the strong prefixes (default: the first of --sites)',
     )
+    .option(
+      '--defaults <defaults>',
+      'defaults by key prefix: session:=ttl:30m,cache:=evict',
+      collect,
+    )
+    .option('--replica-evict-bytes <bytes>', 'size limit per node for evict prefixes, such as 1GiB')
     .option('--data <dir>', 'data directory, with a subdirectory per node', 'data')
     .option('--port <port>', 'client port of the first node; 0 picks free ones', integer, 7400)
     .option('--memory <bytes>', 'memory budget per node, such as 512MiB')
@@ -107,6 +115,8 @@ const runCluster = async (given: ClusterFlags): Promise<void> => {
     siteDelayMs: Math.round(siteDelay),
     strong: flags.strong ?? [],
     strongSite: flags.strongSite ?? (flags.strong && sites[0]),
+    defaults: flags.defaults,
+    evictBytes: flags.replicaEvictBytes,
     data: flags.data,
     port: flags.port,
     memory,

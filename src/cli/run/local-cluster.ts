@@ -29,6 +29,8 @@ export type LocalClusterOptions = {
   readonly port: number;
   /** Of each node, as `coterie start` takes it. */
   readonly memory?: string | undefined;
+  readonly defaults?: readonly string[] | undefined;
+  readonly evictBytes?: string | undefined;
   readonly redisSentinel?: boolean | undefined;
   readonly logLevel: string;
   readonly faults: 'allowed' | 'refused';
@@ -162,6 +164,9 @@ export class LocalCluster {
     if (memory !== undefined) args.push('--memory', memory);
     for (const prefixes of strong) args.push('--strong', prefixes);
     if (strongSite !== undefined) args.push('--strong-site', strongSite);
+    const { defaults = [], evictBytes } = this.#options;
+    for (const each of defaults) args.push('--defaults', each);
+    if (evictBytes !== undefined) args.push('--replica-evict-bytes', evictBytes);
     if (siteDelayMs > 0) args.push('--links-site-delay-ms', String(siteDelayMs));
     for (const each of this.#seats) if (each !== seat) args.push('--seed', each.url);
     if (faults === 'allowed') args.push('--allow-faults');

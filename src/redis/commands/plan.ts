@@ -163,6 +163,8 @@ export type RedisConnection = Connected & {
 /** What the port asks its node besides requests. */
 export type NodeFacts = KeyFacts & {
   readonly budget: MemoryBudget;
+  /** The limit is 0 on a node that evicts nothing. */
+  readonly cache: { readonly limitBytes: number; readonly counts: { readonly evicted: number } };
   readonly stalls: DeadlineClock;
   readonly id: string;
   readonly topics: Pick<

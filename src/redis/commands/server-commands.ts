@@ -27,6 +27,10 @@ const commandStatsOf = ({ byCommand }: Statistics): Fields =>
       }),
   );
 
+/** Redis calls eviction by last write "least recently modified". */
+const policyOf = ({ cache }: RedisServer['node']): string =>
+  cache.limitBytes > 0 ? 'allkeys-lrm' : 'noeviction';
+
 const SECTIONS: Readonly<Record<string, (server: RedisServer) => Fields>> = {
   Server: ({ node, uptimeMs }) => ({
     redis_version: REDIS_VERSION,
@@ -48,20 +52,20 @@ const SECTIONS: Readonly<Record<string, (server: RedisServer) => Fields>> = {
     return {
       used_memory: allocatedBytes,
       used_memory_rss: residentBytes,
-      maxmemory: 0,
-      maxmemory_policy: 'noeviction',
+      maxmemory: node.cache.limitBytes,
+      maxmemory_policy: policyOf(node),
       number_of_cached_scripts: scripts.size,
     };
   },
   // Some clients hold their commands back until this is 0.
   Persistence: ({ node }) => ({ loading: node.state() === 'joining' ? 1 : 0 }),
-  Stats: ({ statistics }) => ({
+  Stats: ({ node, statistics }) => ({
     total_connections_received: statistics.accepted,
     total_commands_processed: statistics.commands,
     total_net_input_bytes: statistics.inputBytes,
     total_net_output_bytes: statistics.outputBytes,
     total_error_replies: statistics.errors,
-    evicted_keys: 0,
+    evicted_keys: node.cache.counts.evicted,
     keyspace_hits: statistics.hits,
     keyspace_misses: statistics.misses,
   }),
@@ -87,13 +91,13 @@ const info = (args: Args, server: RedisServer): Result => {
 };
 
 /** Redis's names for what holds here. */
-const parametersOf = ({ config }: RedisServer): Fields => ({
+const parametersOf = ({ config, node }: RedisServer): Fields => ({
   appendonly: 'yes',
   appendfsync: config.defaultDw > 0 ? 'always' : 'everysec',
   databases: DATABASE_COUNT,
   maxclients: config.links.connectionsMax,
-  maxmemory: 0,
-  'maxmemory-policy': 'noeviction',
+  maxmemory: node.cache.limitBytes,
+  'maxmemory-policy': policyOf(node),
   'notify-keyspace-events': '',
   'proto-max-bulk-len': config.valueBytesMax,
   save: '',

@@ -54,6 +54,8 @@ export const PATHS = [
   'expired value read',
   'expired value forgotten',
   'expired key removed',
+  'cached key evicted',
+  'full cache refused',
   'scan',
   'scan of many pages',
   'row put',

@@ -13,6 +13,7 @@ import type { Basket } from '../checkers/baskets.ts';
 import { servingHosts } from '../checkers/checks.ts';
 import { checkMemoryIsFree } from '../checkers/client-memory.ts';
 import { killForGood, settle, stopAll } from './calm.ts';
+import { AMPLE_BYTES, CACHE_DEFAULTS } from './evictions.ts';
 import { FAULTS, endFaults } from '../world/faults.ts';
 import { History } from '../world/history.ts';
 import { SIGNED_ACCESS } from '../world/issuer.ts';
@@ -89,7 +90,11 @@ const run = (options: RunOptions): RunResult => {
     zones,
     n,
     digest,
-    config: Side === TypedWorkload ? withEagerSweeps(config) : config,
+    config: {
+      ...(Side === TypedWorkload ? withEagerSweeps(config) : config),
+      replica: { ...config.replica, evictBytes: AMPLE_BYTES },
+    },
+    prefixDefaults: scenario.evicts ? CACHE_DEFAULTS : [],
     actorHost,
     watch,
     waitsInLine: true,

@@ -5,7 +5,6 @@
 import { contentOf } from '../../core/datatypes/content.ts';
 import { stateOf } from '../../core/datatypes/record-state.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
-import { REST_FACTOR } from '../../node/repair/reap/expiry-service.ts';
 import type { Config } from '../../node/runtime/config/config.ts';
 import { isRecordKey, keyOfRecordKey } from '../../node/storage/rows/stored.ts';
 import type { Random } from '../../ports/random.ts';
@@ -22,6 +21,7 @@ import { demand } from '../runtime/invariants.ts';
 import { pick } from '../runtime/random.ts';
 import { keyOfLabel, labelAt } from '../world/key-labels.ts';
 import { hasTrueClocks } from '../world/scenario.ts';
+import { CACHE_PREFIX, Evictions } from './evictions.ts';
 import { Renewals } from './renewals.ts';
 import type { PlannedChange, TypedKeys } from './renewals.ts';
 import { RetriedDeletes } from './retried-deletes.ts';
@@ -74,6 +74,7 @@ export class TypedWorkload implements SideWorkload {
     send: (key, planned, ended) => this.#send(key, planned, ended),
   };
   readonly #deletes: RetriedDeletes;
+  readonly #evictions: Evictions | undefined;
   #unanswered = 0;
   #isEnding = false;
 
@@ -82,9 +83,10 @@ export class TypedWorkload implements SideWorkload {
     this.#random = dependencies.world.random('typed keys');
     this.#requests = new TypedRequests(dependencies);
     this.#deletes = new RetriedDeletes(dependencies, this.#forClients, this.#requests);
+    if (dependencies.scenario.evicts) this.#evictions = new Evictions(dependencies, this.#keys);
     const kinds = this.#pick([2, 3, 6]);
     this.#kindsOfKey = Array.from({ length: kinds }, () => this.#pick(KINDS_OF_KEY));
-    this.#open = Array.from({ length: this.#pick([2, 5, 10]) }, () => this.#newKey());
+    this.#open = Array.from({ length: this.#pick([2, 5, 10]) }, () => this.#newOpenKey());
   }
 
   start(): void {
@@ -110,6 +112,7 @@ export class TypedWorkload implements SideWorkload {
       const w = Math.min(scenario.config.defaultW, scenario.n);
       if (hasTrueClocks(scenario)) judge.check(() => checkRemoval(key, w, history));
     });
+    this.#evictions?.start();
     this.#keepChanging();
     this.#deletes.keepDeleting();
     if (hasTrueClocks(scenario)) new Renewals(this.#dependencies, this.#forClients).keepRenewing();
@@ -117,11 +120,13 @@ export class TypedWorkload implements SideWorkload {
 
   end(stepper: Stepper): void {
     this.#isEnding = true;
+    this.#evictions?.end();
     stepper.advanceUntil('the clients of typed keys end', () => this.#unanswered === 0);
   }
 
   settle(stepper: Stepper): void {
     const { world, scenario } = this.#dependencies;
+    this.#evictions?.settle(stepper);
     const ttlMsMax = Math.max(scenario.ttlMsMax, ARGUMENT_MAX * 1000);
     const lastExpiryMs = this.#wallMs + ttlMsMax;
     const isEqual = (): boolean => scenario.hintsOnly || rootsAreEqual(world);
@@ -130,10 +135,6 @@ export class TypedWorkload implements SideWorkload {
     stepper.advanceUntil('owners become equal', isEqual);
     const mayWait = !hasTrueClocks(scenario) || world.hosts.some(({ node }) => node === undefined);
     if (mayWait) return stepper.advanceWhile(ttlMsMax + SWEEP_MS_MAX, () => !isDone());
-    // A throttled sweep may have lasted the whole run so far, and its node then pauses in proportion.
-    const { scanIntervalMs } = scenario.config.reap;
-    const pauseMsMax = Math.min(scanIntervalMs, REST_FACTOR * world.clock.nowMs);
-    stepper.advanceWhile(pauseMsMax, () => !isDone());
     stepper.advanceUntil('expired typed keys are removed', isDone);
   }
 
@@ -185,11 +186,17 @@ export class TypedWorkload implements SideWorkload {
     if (distinct[0] !== shown({ type: 'none' })) checkConvergence(world, [name]);
   }
 
-  #newKey(kind = this.#pick(this.#kindsOfKey)): Plan {
+  /** Only these keys may be cached, since the other clients rely on what they wrote. */
+  #newOpenKey(): Plan {
+    const kind = this.#pick(this.#kindsOfKey);
+    return this.#newKey(kind, this.#evictions?.drawsCached() === true ? CACHE_PREFIX : undefined);
+  }
+
+  #newKey(kind = this.#pick(this.#kindsOfKey), prefix = `${SIDE_PREFIX}typed`): Plan {
     const dialect = kind === 'table' ? tableDialect(this.#random) : kind;
     const hasPlain = kind !== 'table' && this.#chance(0.25);
     const key: Plan = {
-      name: labelAt(`${SIDE_PREFIX}typed`, this.#keys.length),
+      name: labelAt(prefix, this.#keys.length),
       changes: [],
       dialect,
       deletes: this.#pick([0, 0.1]),
@@ -207,7 +214,7 @@ export class TypedWorkload implements SideWorkload {
     const slot = this.#random.integer(this.#open.length);
     const redisHost = this.#chance(REDIS_SHARE) ? this.#requests.anyHost() : undefined;
     for (let left = this.#pick([1, 1, 1, 3]); left > 0; left--) {
-      if (this.#open[slot]!.changes.length === CHANGES_MAX) this.#open[slot] = this.#newKey();
+      if (this.#open[slot]!.changes.length >= CHANGES_MAX) this.#open[slot] = this.#newOpenKey();
       const key = this.#open[slot]!;
       this.#send(key, { ...this.#drawn(key), redisHost });
     }

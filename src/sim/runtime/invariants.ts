@@ -52,6 +52,10 @@ export const INVARIANTS = {
   'renewals in reach are heard':
     'no write in a site with fallbacks finds a key expired that an owner in reach holds renewed',
   'renewed keys stay': 'no sweep deletes a key whose renewal is on W disks',
+  'only the cache gives way':
+    'no key without an evict prefix is evicted, or refused for a full cache',
+  'evictions are deletes':
+    'a node that evicts a key holds a tombstone, which is replicated like that of a DEL',
   'no change counts twice': 'a counter holds each increment at most once',
   'removed stays removed': 'what a SET, a remove, a delete or the latest expiry saw is gone',
   'an add beats a remove': 'a member or field stays if no remove saw one of its adds',

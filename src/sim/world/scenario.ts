@@ -79,6 +79,8 @@ export type Scenario = {
   readonly strong: 'founded' | 'added' | undefined;
   /** The other kind of key, whose clients work beside those of plain keys. */
   readonly side: 'strong' | 'rows' | 'typed' | undefined;
+  /** Whether some typed keys are cached, and the nodes are often at the limit of their cache. */
+  readonly evicts: boolean;
   /** A further client may pipeline transactions, in a cluster with or without their feature. */
   readonly transactions: 'with feature' | 'without feature' | undefined;
   readonly network: NetworkFaults;
@@ -231,6 +233,7 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     },
     strong,
     side,
+    evicts: side === 'typed' && !hintsOnly && randomStream(seed, 'evicts').fraction() < 0.5,
     transactions: side === 'typed' || side === 'strong' ? transactionsOf(seed) : undefined,
     holdsFeatures,
     network: networkOf(seed, mayStrike(options, 'network') ? networkShare : 0),

@@ -100,6 +100,10 @@ export type Host = {
   isRestored?: boolean;
   /** The cluster features of the release that it starts with next; by default this release's. */
   featureSupport?: FeatureSupport;
+  /** The settings of its latest start, which its node reads live. */
+  config?: Config;
+  /** The defaults that it starts with next, if they are not those of the world. */
+  prefixDefaults?: PrefixDefaults;
   /** The last second process that was started under its id. */
   twin?: Host;
 };
@@ -245,8 +249,10 @@ export class World {
     const random = this.random(`${host.id} life ${life}`);
     this.say(`${host.id} starts, incarnation ${life}`);
     this.#tell({ type: 'started', host });
+    const parts = this.#partsOf(host, as);
+    host.config = parts.config;
     host.node = new Node({
-      ...this.#partsOf(host, as),
+      ...parts,
       random,
       watch: this.#options.watch?.(host.id, () => this.clock.nowMs),
       storage: this.#storageOf(host, clock, random),
@@ -318,7 +324,7 @@ export class World {
       config: { ...DEFAULT_CONFIG, ...config, replica },
       clock: host.clock,
       digest,
-      prefixDefaults,
+      prefixDefaults: host.prefixDefaults ?? prefixDefaults,
       actorHost,
       advertise: host.address,
       featureSupport: host.featureSupport,

@@ -11,11 +11,11 @@ const writes = suite('writing a key in pieces');
 const TWO_PIECES = { type: 'set', entries: [[Buffer.from('aaa')], [Buffer.from('bbb')]] };
 
 /** The cluster refuses the second request with `code`. */
-const writerOf = (code, ifIncomplete) => {
+const writerOf = (code, ifIncomplete, details) => {
   const sent = [];
   const operate = async (key, commands) => {
     sent.push(`${key}: ${commands.map(([name]) => name).join(' ')}`);
-    if (sent.length === 2) throw new CoterieError(code, 'refused');
+    if (sent.length === 2) throw new CoterieError(code, 'refused', details);
     return { results: [] };
   };
   return { sent, writer: new KeyWriter({ operate }, new SendWindow(systemClock), 4, ifIncomplete) };
@@ -24,11 +24,25 @@ const writerOf = (code, ifIncomplete) => {
 writes('an incomplete key is deleted only if that is wanted', async () => {
   for (const [ifIncomplete, last] of [
     ['delete', 'a: del'],
-    ['keep', 'a: sadd'],
+    ['keep', 'a: exists sadd'],
   ]) {
     const { sent, writer } = writerOf('VALUE_TOO_LARGE', ifIncomplete);
     assert.deepEqual([(await writer.write('a', TWO_PIECES)).type, sent.at(-1)], ['skipped', last]);
   }
+});
+
+writes('a full cache keeps no incomplete key', async () => {
+  const { sent, writer } = writerOf('INSUFFICIENT_STORAGE', 'keep', { cacheFull: true });
+  const { isCacheFull } = await writer.write('a', TWO_PIECES);
+  assert.deepEqual([isCacheFull, sent.length, sent.at(-1)], [true, 3, 'a: del']);
+});
+
+writes('a key that is evicted between its pieces does not count as copied', async () => {
+  const sent = [];
+  const operate = async (_, [[name]]) => (sent.push(name), { results: [0n] });
+  const writer = new KeyWriter({ operate }, new SendWindow(systemClock), 4);
+  assert.match((await writer.write('a', TWO_PIECES)).reason, /evicted or deleted/);
+  assert.deepEqual(sent, ['del', 'exists', 'del']);
 });
 
 writes('one key that fails stops no later one', async () => {

@@ -6,6 +6,8 @@ import { runAdminCommand } from '../../runtime/capability/admin-commands.ts';
 import { handling } from '../../runtime/capability/capability.ts';
 import type { Capability, NodeBasics } from '../../runtime/capability/capability.ts';
 import { anyToken, roleOn } from '../../runtime/capability/client-requests.ts';
+import { hasCache } from '../../requests/coordinator/prefix-defaults.ts';
+import type { PrefixDefaults } from '../../requests/coordinator/prefix-defaults.ts';
 import { LiveSettings } from '../../runtime/config/live-settings.ts';
 import type { Peers } from '../../cluster/peers/peers.ts';
 import { incidentMetrics } from '../../runtime/telemetry/incidents.ts';
@@ -20,6 +22,7 @@ type Dependencies = Omit<OperatorParts, 'settings' | 'requestsOn'> &
     'config' | 'clock' | 'incidents' | 'send' | 'nextNumber' | 'status' | 'commands'
   > & {
     readonly peers: Peers;
+    readonly prefixDefaults: PrefixDefaults;
     readonly securityNotes?: (() => readonly (string | false)[]) | undefined;
     readonly watch?: Watch | undefined;
     readonly logLevels?: LogLevels | undefined;
@@ -54,7 +57,12 @@ export const admin = (dependencies: Dependencies): Capability => {
     commands: {
       ...operatorCommands({
         ...dependencies,
-        settings: new LiveSettings(config, dependencies.logLevels, dependencies.logLevelsChanged),
+        settings: new LiveSettings(
+          config,
+          dependencies.logLevels,
+          dependencies.logLevelsChanged,
+          hasCache(dependencies.prefixDefaults),
+        ),
         requestsOn: watch === undefined ? undefined : (key) => watch.requestsOn(key),
       }),
       relay: relay.command,

@@ -27,5 +27,5 @@ export type Dependencies = NodeBasics &
     readonly scripts: ScriptEngine | undefined;
     readonly segmentFetches: SegmentFetches;
     readonly stalls: DeadlineClock;
-    readonly store: Pick<RecordStore, 'segments'>;
+    readonly store: Pick<RecordStore, 'segments' | 'cache'>;
   };

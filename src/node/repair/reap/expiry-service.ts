@@ -5,18 +5,21 @@ import { removableSince } from '../../../core/datatypes/expired.ts';
 import type { RecordOfKey } from '../../../core/record/record.ts';
 import { STRONG_ACTOR } from '../../../core/strong/register.ts';
 import type { DeadKeys } from './dead-keys.ts';
-import type { ExpiredKeys, ExpiredKeysDependencies } from './expired-keys.ts';
+import type { DeleteBatch, DeleteBatchDependencies } from './delete-batch.ts';
+import type { SharedHalf } from './shared-half.ts';
 
-type Dependencies = ExpiredKeysDependencies & {
-  readonly keys: ExpiredKeys;
+type Dependencies = DeleteBatchDependencies & {
+  readonly keys: DeleteBatch;
+  readonly half: SharedHalf;
   readonly deadKeys: DeadKeys;
 };
 
 type Sweep = {
   readonly freedBefore: number;
-  /** The time of its reading steps and their rests, without that of batches. */
+  /** A count of dead keys reads every tombstone, so a cache's frequent sweeps mostly skip it. */
+  readonly skipsCount: boolean;
+  /** The time of its reading steps. Their rests do not count, or a busy node would hardly sweep. */
   readMs: number;
-  next: ExpiryWork;
   isThrough: boolean;
 };
 
@@ -26,6 +29,8 @@ export const REST_FACTOR: number = 20;
 const FRUITLESS_REST_FACTOR = 4;
 /** Room is short if it would not last for this many times the growth since the last sweep. */
 const GROWTH_FACTOR = 4;
+/** Expired values may displace about this share of `replica.evictBytes` before a sweep begins. */
+const CACHE_GROWTH_SHARE = 1 / 100;
 /** A renewal that was written just before the expiry has this long to reach other nodes. */
 const GRACE_MS = 500;
 
@@ -36,6 +41,7 @@ export class ExpiryService implements ExpiryPorts {
   #startsAt: number | undefined;
   #isHurried = false;
   #hurriesFromMs = 0;
+  #countsFromMs = 0;
   #tookMs = 0;
   #stepBegunMs = 0;
   #grownBefore = 0;
@@ -47,7 +53,11 @@ export class ExpiryService implements ExpiryPorts {
   /** Speeds up the present or next sweep if room is short, and returns whether it did. */
   hurryIfShort(): boolean {
     const { clock, store } = this.#dependencies;
-    const isShort = store.roomBytes <= GROWTH_FACTOR * (store.grownBytes - this.#grownBefore);
+    const grownBytes = store.grownBytes - this.#grownBefore;
+    // A full cache never has room, so it hurries the sweep only after some growth (A28).
+    const mayDisplace = grownBytes >= CACHE_GROWTH_SHARE * store.cache.limitBytes;
+    const roomBytes = Math.min(store.roomBytes, mayDisplace ? store.cache.roomBytes : Infinity);
+    const isShort = roomBytes <= GROWTH_FACTOR * grownBytes;
     return (this.#isHurried ||= isShort && clock.monotonicMs() >= this.#hurriesFromMs);
   }
 
@@ -59,31 +69,30 @@ export class ExpiryService implements ExpiryPorts {
 
   /** A hurried sweep may take half of the time, whatever clients need. */
   paceMs(): number {
-    const { admission, clock } = this.#dependencies;
+    const { admission, half } = this.#dependencies;
     const restMs = admission.grant('reap');
-    return this.#isHurried ? Math.min(restMs, clock.monotonicMs() - this.#stepBegunMs) : restMs;
+    return this.#isHurried ? half.restMs(this.#stepBegunMs, restMs) : restMs;
   }
 
   sweepOn(): ExpiryWork {
-    const { clocks, deadKeys, keys, random, store } = this.#dependencies;
-    const lastStepMs = this.#stepBegunMs;
+    const { clock, clocks, deadKeys, keys, random, store } = this.#dependencies;
     this.#beginStep();
     const sweep = (this.#sweep ??= this.#newSweep());
-    if (sweep.next === 'sweep') sweep.readMs += this.#stepBegunMs - lastStepMs;
     if (!sweep.isThrough) {
       const passedMs = clocks.passedMs();
       const outcome = store.sweep.step({
         passedMs,
         startsAt: (this.#startsAt ??= random.fraction()),
-        countsDead: deadKeys.isCounting,
+        countsDead: deadKeys.isCounting && !sweep.skipsCount,
         foundTyped: (key, partition, record) => this.#found(key, partition, record, passedMs),
       });
       sweep.isThrough = outcome === 'rest';
     }
-    if (sweep.isThrough) sweep.next = keys.isEmpty ? 'none' : 'ask';
-    else sweep.next = keys.isFull ? 'ask' : 'sweep';
-    if (sweep.next === 'none') this.#end(sweep);
-    return sweep.next;
+    sweep.readMs += clock.monotonicMs() - this.#stepBegunMs;
+    if (!sweep.isThrough) return keys.isFull ? 'ask' : 'sweep';
+    if (!keys.isEmpty) return 'ask';
+    this.#end(sweep);
+    return 'none';
   }
 
   ask(whom: 'others' | 'owners'): readonly NodeId[] {
@@ -131,12 +140,14 @@ export class ExpiryService implements ExpiryPorts {
   }
 
   #newSweep(): Sweep {
-    this.hurryIfShort();
-    this.#grownBefore = this.#dependencies.store.grownBytes;
-    return { freedBefore: this.#freed, readMs: 0, next: 'none', isThrough: false };
+    const { clock, store } = this.#dependencies;
+    const isForCache = this.hurryIfShort() && store.cache.limitBytes > 0;
+    const skipsCount = isForCache && clock.monotonicMs() < this.#countsFromMs;
+    this.#grownBefore = store.grownBytes;
+    return { freedBefore: this.#freed, skipsCount, readMs: 0, isThrough: false };
   }
 
-  #end({ readMs, freedBefore }: Sweep): void {
+  #end({ readMs, freedBefore, skipsCount }: Sweep): void {
     const { clock, deadKeys, store } = this.#dependencies;
     const nowMs = clock.monotonicMs();
     this.#tookMs = readMs;
@@ -144,6 +155,8 @@ export class ExpiryService implements ExpiryPorts {
     this.#hurriesFromMs = nowMs + (isFruitless ? FRUITLESS_REST_FACTOR * this.#tookMs : 0);
     this.#isHurried = false;
     this.#sweep = undefined;
+    if (skipsCount) return;
+    this.#countsFromMs = nowMs + this.restMs();
     deadKeys.counted(store.sweep.deadKeys);
   }
 

@@ -31,6 +31,12 @@ const FRAME_OVERHEAD_BYTES = 64 * 1024;
 
 const MiB = 1024 * 1024;
 
+/** Why a node with a prefix that has `evict` cannot have this `replica.evictBytes`, if so. */
+export const evictBytesProblem = (bytes: number): string | undefined =>
+  bytes >= MiB
+    ? undefined
+    : `defaults with evict need replica.evictBytes (--replica-evict-bytes) of at least 1MiB, such as 10GiB, found ${bytes}`;
+
 type SizeRule = {
   readonly name: string;
   readonly holds: (config: Config) => Sum;

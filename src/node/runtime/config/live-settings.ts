@@ -7,7 +7,7 @@ import { nodeMachine } from '../../../../actors/node.ts';
 import { parseChoice } from '../../../core/input/words.ts';
 import { EVENT_SUBJECTS } from '../../../ports/trace.ts';
 import type { LogLevels } from '../../../ports/trace.ts';
-import { impossibleIn } from './config-checks.ts';
+import { evictBytesProblem, impossibleIn } from './config-checks.ts';
 import { LIMITS } from './config.ts';
 import type { Config } from './config.ts';
 import { namedLimits, placeIn, valueIn, valuesOf } from './limits.ts';
@@ -49,12 +49,19 @@ export class LiveSettings {
   readonly #config: Config;
   readonly #levels: LogLevels | undefined;
   readonly #levelsChanged: () => void;
+  readonly #hasCache: boolean;
 
-  /** `config` is changed in place: it must be this node's own. */
-  constructor(config: Config, levels: LogLevels | undefined, levelsChanged: () => void) {
+  /** `config` is changed in place: it must be this node's own. `hasCache`: a prefix has `evict`. */
+  constructor(
+    config: Config,
+    levels: LogLevels | undefined,
+    levelsChanged: () => void,
+    hasCache = false,
+  ) {
     this.#config = config;
     this.#levels = levels;
     this.#levelsChanged = levelsChanged;
+    this.#hasCache = hasCache;
   }
 
   /** Every limit as it holds now, and the log levels. */
@@ -89,7 +96,8 @@ export class LiveSettings {
     const wanted = valuesOf(LIMITS, (each) =>
       each === name ? after : valueIn(this.#config, each),
     );
-    const impossible = impossibleIn(wanted);
+    const isCacheLimit = this.#hasCache && name === 'replica.evictBytes';
+    const impossible = isCacheLimit ? evictBytesProblem(after) : impossibleIn(wanted);
     const advice = name === 'valueBytesMax' ? RESTART_FOR_VALUES : '';
     if (impossible !== undefined) throw new RangeError(impossible + advice);
     const before = valueIn(this.#config, name);

@@ -128,7 +128,9 @@ export const OPTIONS = {
   hosts: list(
     'Host names that this node accepts, besides loopback names and its listen and advertise addresses.',
   ),
-  defaults: list('Defaults for requests by key prefix: cart:=r:2+w:2+dw:1, session:=lww+ttl:30m.'),
+  defaults: list(
+    'Defaults for requests by key prefix: cart:=r:2+w:2+dw:1, session:=lww+ttl:30m, cache:=evict.',
+  ),
   logLevel: {
     ...{ kind: 'choice', value: 'info', choices: LOG_LEVELS, change: 'live' },
     about: 'Lowest level that is logged. The log is JSON lines on stderr.',

@@ -1,7 +1,6 @@
 /**
- * Deletes expired typed keys in batches (RULES A18). A renewal was acknowledged by W nodes of one
- * site, which may have been fallbacks. So every node is asked, and a key is deleted only if none
- * objects and fewer than W in each site have failed to confirm.
+ * Deletes keys in batches, once other nodes have confirmed that they hold nothing newer. The expiry
+ * sweep (RULES A18) and eviction (A28) each have one, with terms of their own.
  */
 import { Deadline } from '../../../core/base/deadline.ts';
 import type { DeadlineClock } from '../../../core/base/deadline.ts';
@@ -9,27 +8,28 @@ import { sameBytes } from '../../../core/base/bytes.ts';
 import { hexOf } from '../../../core/base/ids.ts';
 import type { Key, NodeId, PartitionId, PutId } from '../../../core/base/ids.ts';
 import { knob } from '../../../core/base/knobs.ts';
-import { removedState } from '../../../core/datatypes/expired.ts';
 import { MissingSegment, orMissing } from '../../../core/datatypes/segments/segment.ts';
+import type { State } from '../../../core/datatypes/state.ts';
+import type { StateWrite } from '../../../core/datatypes/typed-writes.ts';
 import { decodeRecord, encodeRecord, valueBytesIn } from '../../../core/record/record-bytes.ts';
 import { EMPTY_RECORD, merge, sameRecord } from '../../../core/record/record.ts';
 import type { RecordOfKey } from '../../../core/record/record.ts';
 import { segmentBytesIn } from '../../../core/record/segment-list.ts';
+import { EVICTED } from '../../../wire/expiry-messages.ts';
 import type { ExpiredEntry, ExpiryAnswer, ExpiryQuestion } from '../../../wire/expiry-messages.ts';
 import type { DeskParts } from '../../requests/background/desk-parts.ts';
 import type { NodeBasics } from '../../runtime/capability/capability.ts';
 import type { Nursery } from '../../requests/coordinator/nursery.ts';
-import { defaultsOf } from '../../requests/coordinator/prefix-defaults.ts';
+import { isCached } from '../../requests/coordinator/prefix-defaults.ts';
 import type { PrefixDefaults } from '../../requests/coordinator/prefix-defaults.ts';
 import type { Router } from '../../requests/coordinator/router.ts';
 import type { ClusterMap } from '../../cluster/membership/cluster-map.ts';
 import type { PeerClocks } from '../../cluster/peers/peer-clocks.ts';
-import { nodesIn } from '../../runtime/ring/rings.ts';
-import type { SiteRing } from '../../runtime/ring/rings.ts';
+import type { StrongKeys } from '../../runtime/ring/strong-keys.ts';
 import { loadAhead, needsLoadAhead } from '../../storage/collections/load-ahead.ts';
 import type { LoadAheadDependencies } from '../../storage/collections/load-ahead.ts';
 
-export type ExpiredKeysDependencies = DeskParts &
+export type DeleteBatchDependencies = DeskParts &
   LoadAheadDependencies &
   Pick<NodeBasics, 'random' | 'trace' | 'send' | 'state'> & {
     readonly map: ClusterMap;
@@ -38,7 +38,21 @@ export type ExpiredKeysDependencies = DeskParts &
     readonly router: Pick<Router, 'shared'>;
     readonly stalls: DeadlineClock;
     readonly prefixDefaults: PrefixDefaults;
+    readonly strongKeys: StrongKeys;
   };
+
+type Held = { readonly key: Key; readonly partition: PartitionId; readonly record: RecordOfKey };
+
+export type DeleteTerms = {
+  /** Whether this node's own confirmation counts. If not, it need not read its records for one. */
+  readonly countsSelf: boolean;
+  /** A bound on the bytes of a batch, segments included. */
+  bytesMax(): number;
+  /** Whether the key may be deleted if only these nodes confirm. */
+  mayDelete(held: Held, confirms: (node: NodeId) => boolean): boolean;
+  deletedState(state: State, write: StateWrite): State;
+  deleted(key: Key): void;
+};
 
 type Candidate = ExpiredEntry & {
   readonly partition: PartitionId;
@@ -53,17 +67,19 @@ const KEYS_PER_STEP = knob('expiry.stepKeys', 32, [1, 2]);
 /** Each owner reads the segments that a removal replaces (L4), so a step also ends at this size. */
 const SEGMENT_BYTES_PER_STEP = knob('expiry.stepSegmentBytes', 4 * 2 ** 20, [1]);
 
-export class ExpiredKeys {
-  readonly #dependencies: ExpiredKeysDependencies;
+export class DeleteBatch {
+  readonly #dependencies: DeleteBatchDependencies;
+  readonly #terms: DeleteTerms;
   readonly #batch = new Map<Key, Candidate>();
-  readonly #nodesOfSite = new WeakMap<SiteRing, readonly NodeId[]>();
   #bytes = 0;
+  #segmentBytes = 0;
   /** The number of the open question. */
   #question: number | undefined;
   #removed = 0;
   #isLoading = false;
 
-  constructor(dependencies: ExpiredKeysDependencies) {
+  constructor(dependencies: DeleteBatchDependencies, terms: DeleteTerms) {
+    this.#terms = terms;
     this.#dependencies = dependencies;
   }
 
@@ -78,18 +94,22 @@ export class ExpiredKeys {
 
   get isFull(): boolean {
     const { batchMax } = this.#dependencies.config.reap;
-    return !this.isEmpty && (this.#batch.size >= batchMax || this.#bytes >= BATCH_BYTES.value);
+    const isLarge =
+      this.#bytes >= BATCH_BYTES.value ||
+      this.#bytes + this.#segmentBytes >= this.#terms.bytesMax();
+    return !this.isEmpty && (this.#batch.size >= batchMax || isLarge);
   }
 
-  /** Takes a key into the batch, unless too many nodes are down to confirm it. */
+  /** Takes a key into the batch, unless it could not be deleted even if all nodes in reach confirmed. */
   add(key: Key, partition: PartitionId, record: RecordOfKey, expiredAt: number): void {
     const { ring } = this.#dependencies;
-    if (!this.#areEnough(key, partition, (node) => this.#mayAnswer(node))) return;
+    if (!this.#terms.mayDelete({ key, partition, record }, (node) => this.#mayAnswer(node))) return;
     const header = encodeRecord(record, 'header');
     this.#bytes =
       (this.isEmpty ? 0 : this.#bytes) + key.length + header.length + valueBytesIn(record);
     const owners = ring.ownersInAllSites(partition);
     const [segmentBytes, confirmedBy] = [segmentBytesIn(record), new Set<NodeId>()];
+    this.#segmentBytes = (this.isEmpty ? 0 : this.#segmentBytes) + segmentBytes;
     this.#batch.set(key, { key, header, expiredAt, partition, owners, segmentBytes, confirmedBy });
   }
 
@@ -106,32 +126,38 @@ export class ExpiredKeys {
       );
       if (entries.length === 0 || !this.#mayAnswer(node)) continue;
       const question = { type: 'expiry.ask', request, history, asOwner, entries } as const;
-      if (node === self) this.answered(self, this.answerTo(question));
-      else {
+      if (node !== self) {
         send(node, question);
         asked.push(node);
-      }
+      } else if (this.#terms.countsSelf) this.answered(self, this.answerTo(question));
     }
     return asked;
   }
 
   answerTo({ request, history, asOwner, entries }: ExpiryQuestion): ExpiryAnswer {
     const { clocks, completeness, config, map, replica, ring } = this.#dependencies;
+    const { prefixDefaults, strongKeys } = this.#dependencies;
     const hasSameMembers = sameBytes(history, map.historyDigest());
     const confirmed: Key[] = [];
     const objected: Key[] = [];
+    const uncached = entries[0]?.expiredAt === EVICTED ? ([] as Key[]) : undefined;
     for (const { key, header, expiredAt } of entries) {
+      if (uncached !== undefined && !isCached(prefixDefaults, key)) uncached.push(key);
+      // A node whose clock has not reached the expiry could still renew the key.
+      const isKept =
+        uncached === undefined
+          ? clocks.nowMs() < expiredAt
+          : uncached.at(-1) === key || strongKeys.objectionTo(key) !== undefined;
       const asked = decodeRecord(header);
       const merged = merge(asked, replica.read(key) ?? EMPTY_RECORD, config.replica.record);
       const { partition } = ring.placeOf(key);
-      // A node whose clock has not reached the expiry could still renew the key.
-      if (!hasSameMembers || !sameRecord(merged, asked) || clocks.nowMs() < expiredAt) {
+      if (!hasSameMembers || !sameRecord(merged, asked) || isKept) {
         objected.push(key);
       } else if (!asOwner || (ring.isOwner(partition) && completeness.isComplete(partition))) {
         confirmed.push(key);
       }
     }
-    return { type: 'expiry.answer', request, confirmed, objected };
+    return { type: 'expiry.answer', request, confirmed, objected, uncached };
   }
 
   /** Returns whether this answers the open question. An objection counts even if it is late. */
@@ -174,35 +200,24 @@ export class ExpiredKeys {
   }
 
   #remove({ key, header, partition, confirmedBy }: Candidate): void {
-    const { config, nursery, random, replica, router, stalls, state, trace } = this.#dependencies;
+    const { config, nursery, random, replica, router, stalls, state } = this.#dependencies;
     this.#batch.delete(key);
-    if (!this.#areEnough(key, partition, (node) => confirmedBy.has(node))) return;
     // Half of the coordinators are left to clients.
     if (state() !== 'serving' || nursery.alive >= config.coordinatorsMax / 2) return;
-    if (!sameRecord(replica.read(key) ?? EMPTY_RECORD, decodeRecord(header))) return;
+    const record = replica.read(key) ?? EMPTY_RECORD;
+    if (!sameRecord(record, decodeRecord(header))) return;
+    if (!this.#terms.mayDelete({ key, partition, record }, (node) => confirmedBy.has(node))) return;
     const putId = hexOf(random.bytes(8)) as PutId;
     const minted = orMissing(() => {
       const open = replica.openState(key, putId, EMPTY_RECORD);
-      return open.mintNext(removedState(open.state, open.write));
+      return open.mintNext(this.#terms.deletedState(open.state, open.write));
     });
     if (minted instanceof MissingSegment || minted.type === 'refused') return;
     this.#removed += 1;
-    trace.log('debug', 'delete.expired', { key });
+    this.#terms.deleted(key);
     const deadline = new Deadline(stalls, config.requestTimeoutMs);
     const write = { key, putId, minted, w: 1, dw: 0, strict: false, deadline };
     router.shared.replicate(write, [], () => undefined);
-  }
-
-  /** Whether any W nodes of one site include one that `counts`. */
-  #areEnough(key: Key, partition: PartitionId, counts: (node: NodeId) => boolean): boolean {
-    const { config, prefixDefaults, ring } = this.#dependencies;
-    const w = Math.min(config.defaultW, defaultsOf(prefixDefaults, key).w ?? Infinity);
-    const isEnoughIn = (site: SiteRing): boolean => {
-      if (!this.#nodesOfSite.has(site)) this.#nodesOfSite.set(site, nodesIn(site));
-      const missing = this.#nodesOfSite.get(site)!.filter((node) => !counts(node));
-      return missing.length < Math.min(w, site.table[partition]?.length || site.n);
-    };
-    return ring.sites().every(isEnoughIn) && ring.leavers().every(counts);
   }
 
   /** The health of a leaver that owns nothing is not judged. */

@@ -1,0 +1,141 @@
+/** What an operator is told about eviction (RULES A28): status, notes, metrics and warnings. */
+import { bytesText } from '../../../core/base/bytes-text.ts';
+import { showKey } from '../../../core/base/ids.ts';
+import type { Key, NodeId } from '../../../core/base/ids.ts';
+import type { Metric } from '../../../ports/metric.ts';
+import type { Storage } from '../../../ports/storage.ts';
+import type { ExpiryAnswer } from '../../../wire/expiry-messages.ts';
+import { isCached } from '../../requests/coordinator/prefix-defaults.ts';
+import { gauge, total } from '../../runtime/telemetry/metric-kinds.ts';
+import type { EvictionReport } from '../../runtime/telemetry/status.ts';
+import type { DeleteBatchDependencies } from './delete-batch.ts';
+
+export type EvictionReportsDependencies = Pick<
+  DeleteBatchDependencies,
+  'self' | 'clock' | 'config' | 'prefixDefaults' | 'store' | 'strongKeys' | 'trace'
+> & { readonly storage: Pick<Storage, 'usage'> };
+
+type Objection = EvictionReport['objections'][number] & { readonly atMs: number };
+
+/** An owner that is no longer asked is named for this long. */
+const OBJECTION_MS = 3_600_000;
+/** The limit is soft, and the data file also holds free pages. */
+const FILE_PER_LIMIT = 1.5;
+
+export class EvictionReports {
+  readonly #dependencies: EvictionReportsDependencies;
+  /** There is at most one for each node and prefix. */
+  #objections: readonly Objection[] = [];
+  readonly #warned = new Set<string>();
+
+  constructor(dependencies: EvictionReportsDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Notes which prefixes `node` lacks, and which it has after all. */
+  answered(node: NodeId, { confirmed, uncached = [] }: ExpiryAnswer): void {
+    const { clock, prefixDefaults } = this.#dependencies;
+    const prefixesOf = (keys: readonly Key[]): Set<string> =>
+      new Set(
+        keys.flatMap((key) => {
+          const found = prefixDefaults.find(({ prefix }) => key.startsWith(prefix));
+          return found?.evicts === true ? [showKey(found.prefix)] : [];
+        }),
+      );
+    const heard = prefixesOf([...confirmed, ...uncached]);
+    const atMs = clock.monotonicMs();
+    this.#objections = [
+      ...this.#objections.filter((it) => it.node !== node || !heard.has(it.prefix)),
+      ...[...prefixesOf(uncached)].map((prefix) => ({ node, prefix, atMs })),
+    ];
+  }
+
+  /** Undefined on a node without a prefix that has `evict`. */
+  report(): EvictionReport | undefined {
+    const { clock, store } = this.#dependencies;
+    const { limitBytes, counts } = store.cache;
+    if (limitBytes === 0) return undefined;
+    const objections = this.#objections
+      .filter(({ atMs }) => clock.monotonicMs() - atMs < OBJECTION_MS)
+      .map(({ node, prefix }) => ({ node, prefix }));
+    return { limitBytes, usedBytes: store.cache.usedBytes, ...counts, objections };
+  }
+
+  notes(): readonly (string | false)[] {
+    const { self, store } = this.#dependencies;
+    const report = this.report();
+    if (report === undefined) return [];
+    const refused = store.cache.isAt('refusesAllValues') ? 'all writes of' : 'new';
+    const sizes = `${bytesText(report.usedBytes)} of ${bytesText(report.limitBytes)}`;
+    return [
+      store.cache.isAt('refusesNewKeys') &&
+        `${self} refuses ${refused} cached keys, since its data takes ${sizes} (replica.evictBytes): if that lasts, raise the limit, since tombstones and other keys share it`,
+      ...report.objections.map(
+        ({ node, prefix }) =>
+          `${self} cannot evict keys under ${prefix}, since they have no evict on ${node}: give all nodes the same defaults`,
+      ),
+      this.#diskDoubt() ?? false,
+    ];
+  }
+
+  metrics(): readonly Metric[] {
+    const report = this.report();
+    const ifEvicting = (value: number | undefined) =>
+      value === undefined ? [] : [{ labels: {}, value }];
+    return [
+      total(
+        'coterie_evicted_keys_total',
+        'Cached keys that this node has deleted on all replicas to stay below replica.evictBytes.',
+        report?.evicted ?? 0,
+      ),
+      total(
+        'coterie_cache_full_refusals_total',
+        'Writes of cached keys that this node has refused at replica.evictBytes.',
+        report?.refused ?? 0,
+      ),
+      gauge(
+        'coterie_eviction_used_bytes',
+        'Size of the data file less its free pages, on a node that evicts.',
+        ifEvicting(report?.usedBytes),
+      ),
+      gauge(
+        'coterie_eviction_limit_bytes',
+        'The setting replica.evictBytes, on a node that evicts.',
+        ifEvicting(report?.limitBytes),
+      ),
+    ];
+  }
+
+  /** Logs each doubt once. The limit and the strong prefixes may change while the node runs. */
+  warn(): void {
+    const { prefixDefaults, store, strongKeys, trace } = this.#dependencies;
+    if (store.cache.limitBytes === 0) return;
+    const once = (subject: string, why: string | undefined): void => {
+      if (why === undefined || this.#warned.has(subject)) return;
+      this.#warned.add(subject);
+      trace.log('warn', 'node.ambiguous-setting', { why });
+    };
+    once(`limit ${store.cache.limitBytes}`, this.#diskDoubt());
+    for (const { prefix: strong } of strongKeys.prefixes.declared) {
+      const isInside = prefixDefaults.some((it) => it.evicts && it.prefix.startsWith(strong));
+      if (!isInside && !isCached(prefixDefaults, strong)) continue;
+      const why = `keys under ${showKey(strong)} are strong, so they are never evicted, although their defaults have evict`;
+      once(`strong ${strong}`, why);
+    }
+  }
+
+  #diskDoubt(): string | undefined {
+    const { self, config, storage, store } = this.#dependencies;
+    const { limitBytes } = store.cache;
+    try {
+      const { fileBytes, freeBytes } = storage.usage();
+      const roomBytes = Math.max(fileBytes, fileBytes + freeBytes - config.replica.freeBytesMin);
+      if (FILE_PER_LIMIT * limitBytes <= roomBytes) return undefined;
+      const advised = bytesText(roomBytes / FILE_PER_LIMIT);
+      return `the cache may fill the disk of ${self} before it reaches replica.evictBytes (${bytesText(limitBytes)}): lower the limit to ${advised}, or add disk space`;
+    } catch {
+      // A node still answers for its status when it has stopped and its directory is gone.
+      return undefined;
+    }
+  }
+}
