@@ -229,4 +229,29 @@ command('installed, it suggests npx, and says how to restart a node that has exi
   }
 });
 
+/** Runs a cluster as if on a terminal, and calls `task` with its process and banner. */
+const onTerminal = async (flags, task) => {
+  const data = mkdtempSync(join(tmpdir(), 'coterie-terminal-'));
+  // The nodes inherit this flag, and must not take their pipe for a terminal.
+  const asTerminal = `data:text/javascript,process.stderr.isTTY=process.argv[2]=='cluster'`;
+  const args = ['cluster', '--nodes', '2', '--port', '0', '--data', data, ...flags];
+  const cluster = launch(args, { stdout: 'pipe', execArgv: ['--import', asTerminal] });
+  try {
+    await task(cluster, await cluster.printed());
+  } finally {
+    await cluster.end();
+    rmSync(data, { recursive: true, force: true });
+  }
+};
+
+command('on a terminal it prints no routine lines, unless a log level is given', async () => {
+  await onTerminal([], (cluster, banner) => {
+    assert.match(banner, /The cluster is ready/);
+    assert.doesNotMatch(cluster.log(), /node\.start|peer\.linked/);
+  });
+  await onTerminal(['--log-level', 'info'], (cluster) =>
+    eventually('the whole log', () => /^n2 +info +peer.linked peer=n1$/m.test(cluster.log())),
+  );
+});
+
 command.run();

@@ -12,6 +12,7 @@ import { SETTINGS, parsed } from '../../node/runtime/config/settings.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { durationIn, oneOf } from '../shared/flag-values.ts';
 import { asUsage, collect } from '../shared/settings.ts';
+import { fullLog, quietLog } from './cluster-log.ts';
 import { LocalCluster } from './local-cluster.ts';
 import type { Seat } from './local-cluster.ts';
 import { shellWord } from './shell-word.ts';
@@ -36,7 +37,7 @@ type ClusterFlags = {
   readonly json?: boolean;
   readonly allowFaults?: boolean;
   readonly showValues?: boolean;
-  readonly logLevel: string;
+  readonly logLevel?: string;
 };
 
 type Member = Seat & { readonly site: string };
@@ -70,7 +71,11 @@ export const addClusterCommand = (program: Command): void => {
     .option('--port <port>', 'client port of the first node; 0 picks free ones', integer, 7400)
     .option('--memory <bytes>', 'memory budget per node, such as 512MiB')
     .option('--redis-sentinel', 'answer Sentinel commands, so that Redis clients fail over')
-    .option('--log-level <level>', 'debug, info, warn, error, silent', oneOf(LOG_LEVELS), 'info')
+    .option(
+      '--log-level <level>',
+      'debug, info, warn, error, silent (default: info, without routine events on a terminal)',
+      oneOf(LOG_LEVELS),
+    )
     .option(
       '--allow-faults',
       'allow coterie fault, and let the inspector inject faults and write keys',
@@ -109,6 +114,9 @@ const runCluster = async (given: ClusterFlags): Promise<void> => {
   const dropped = new DroppedLines((lines) =>
     log.write(`coterie: ${lines} lines of this log were dropped, since it was not read\n`),
   );
+  let hasStarted = false;
+  const isQuiet = flags.logLevel === undefined && process.stderr.isTTY;
+  const format = isQuiet ? quietLog(() => hasStarted) : fullLog;
   const cluster: LocalCluster = await LocalCluster.start({
     founders: flags.nodes,
     sites,
@@ -121,12 +129,13 @@ const runCluster = async (given: ClusterFlags): Promise<void> => {
     port: flags.port,
     memory,
     redisSentinel: flags.redisSentinel,
-    logLevel: flags.logLevel,
+    logLevel: flags.logLevel ?? 'info',
     faults: flags.allowFaults === true ? 'allowed' : 'refused',
     values: flags.showValues === true ? 'shown' : 'hidden',
     log: (id, line) => {
       if (flags.json === true && line.startsWith('{')) return;
-      if (!log.write(`${printable(readable(id, line))}\n`)) dropped.add();
+      const text = format(id, line);
+      if (text !== undefined && !log.write(`${printable(text)}\n`)) dropped.add();
     },
     exited: (id, args) => {
       const other = cluster.seats.find(({ state }) => state === 'running');
@@ -140,6 +149,7 @@ const runCluster = async (given: ClusterFlags): Promise<void> => {
   try {
     const members = await Promise.race([allServe(cluster, flags.nodes), failure]);
     if (!cluster.isLeaving) announce(members, flags);
+    hasStarted = true;
     await cluster.ended();
     // Nobody asked them to end.
     if (!cluster.isLeaving) await failure;
@@ -148,28 +158,6 @@ const runCluster = async (given: ClusterFlags): Promise<void> => {
     if (!wasAsked) leave();
     await cluster.ended();
     if (!wasAsked) throw new CommandFailure((error as Error).message, EXIT.refused);
-  }
-};
-
-/** A JSON log line in readable form: node, level, event, facts. */
-const readable = (id: string, line: string): string => {
-  try {
-    const { level, event, ...facts } = JSON.parse(line) as Record<string, unknown>;
-    const shown = Object.entries(facts)
-      .filter(
-        ([name]) =>
-          !['time', 'node', 'pid', 'hostname'].includes(name) ||
-          (name === 'node' && facts[name] !== id),
-      )
-      .map(
-        ([name, value]) => `${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`,
-      );
-    const word = ({ 20: 'debug', 30: 'info', 40: 'warn', 50: 'error' } as Record<string, string>)[
-      String(level)
-    ];
-    return [id.padEnd(4), (word ?? '').padEnd(5), String(event), ...shown].join(' ');
-  } catch {
-    return `${id.padEnd(4)} ${line}`;
   }
 };
 
