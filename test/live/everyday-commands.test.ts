@@ -156,6 +156,17 @@ commands('the Redis port is told from the other one', async () => {
   await assert.rejects(startNode({ ...options, redis: 'rediss://127.0.0.1:0' }), /needs tls.cert/);
 });
 
+commands('a terminal gets the internals of a healthy status only with --verbose', async () => {
+  const shown = async (...flags) => {
+    const args = ['status', '--url', node.url, ...flags];
+    const command = launch(args, { stdout: 'pipe', execArgv: AS_TERMINAL });
+    return (await Promise.all([command.printed(), command.exited]))[0];
+  };
+  assert.doesNotMatch(await shown(), /^(memory|latency|cleanup)/m);
+  assert.match(await shown('--verbose'), /^memory.*^latency.*^cleanup/ms);
+  await says('status', 0, /^memory.*^latency.*^cleanup/ms);
+});
+
 commands('lists may have spaces', async () => {
   await says(['strong', 'add', 'a:, b:'], 0, 'a: is strong\nb: is strong\n');
   assert.deepEqual(siteOfEachNode('eu = 2; us=1,'), ['eu', 'eu', 'us']);

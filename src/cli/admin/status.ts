@@ -12,17 +12,20 @@ import { answered, askEveryNode, showing, shows, statusOf } from './operator.ts'
 import type { OperatorFlags } from './operator.ts';
 import { gatherSites, hasSites, siteTables, withSites } from './site-status.ts';
 import type { StatusOfSites } from './site-status.ts';
+import { internalsOf } from './status-internals.ts';
+import type { Detail } from './status-internals.ts';
 import { waitUntilSafe } from './status-wait.ts';
 import { durationIn } from '../shared/flag-values.ts';
 import { byName, tableText } from '../shared/table.ts';
 
-type StatusFlags = OperatorFlags & { readonly wait?: number | true };
+type StatusFlags = OperatorFlags & { readonly wait?: number | true; readonly verbose?: boolean };
 type Judged = (Status | StatusOfSites) & { readonly verdict?: Verdict };
 
 export const addStatusCommand = (program: Command): void => {
   shows(program.command('status'), 'status --url ws://127.0.0.1:7400 --watch')
     .description('show cluster membership and health, as seen by one node')
     .option('--every-node', 'combine what all nodes report, not only the node at --url')
+    .option('--verbose', 'on a terminal, also show memory, latency, background work and cleanup')
     .addOption(
       new Option(
         '--wait [limit]',
@@ -37,10 +40,14 @@ export const addStatusCommand = (program: Command): void => {
         : showing(
             flags,
             flags.everyNode === true ? (client) => notedByAll(client, flags) : seenByOne,
-            tableOf,
+            (status) => tableOf(status, detailFor(flags)),
           ),
     );
 };
+
+/** Scripts may read any line, so a pipe gets all of them. */
+const detailFor = ({ verbose }: StatusFlags): Detail =>
+  process.stdout.isTTY && verbose !== true ? 'relevant' : 'all';
 
 const seenByOne = async (client: Client): Promise<Judged> => {
   const own = await statusOf(client);
@@ -79,7 +86,7 @@ export const versionNotes = (statuses: readonly Status[]): readonly string[] => 
 const ROWS_AT_A_GLANCE = 16;
 const NAMES_MAX = 10;
 
-export const tableOf = (status: Judged): string => {
+export const tableOf = (status: Judged, detail: Detail = 'all'): string => {
   const { headline, findings } = status.verdict ?? verdictOf(status);
   const isOfSites = 'replication' in status;
   const head = [
@@ -116,9 +123,7 @@ export const tableOf = (status: Judged): string => {
     ...strongOf(status, isOfSites),
     ...hintsOf(status),
     ...watchesOf(status),
-    ...memoryOf(status),
-    ...backgroundOf(status),
-    reapingOf(status),
+    ...internalsOf(status, detail),
     ...findings.map((note) => `note: ${note}`),
     '',
   ].join('\n');
@@ -170,60 +175,3 @@ const watchesOf = ({ node, watches }: Partial<Status>): readonly string[] =>
   watches === undefined || watches.open + watches.lost === 0
     ? []
     : [`watches at ${node}: ${watches.open} open; ${watches.lost} had to start over`];
-
-const inMiB = (bytes: number): number => Math.round(bytes / 2 ** 20);
-
-/** An earlier release does not tell of memory. */
-const memoryOf = ({ node, memory }: Status): readonly string[] => {
-  if (memory === undefined) return [];
-  const { budgetBytes, residentBytes, uses, clientsBytesMax, cuts } = memory;
-  const budget = budgetBytes === 0 ? '' : ` of ${inMiB(budgetBytes)}`;
-  const parts = [
-    `caches ${inMiB(uses.rowCache + uses.segmentCache)}`,
-    `writes ${inMiB(uses.writeBuffer + uses.writeLog)}`,
-    `peers ${inMiB(uses.peers)}`,
-    `clients ${inMiB(uses.clients)} of ${inMiB(clientsBytesMax)}`,
-  ].map((part) => `${part} MiB`);
-  const cut = cuts === 0 ? '' : `; ${counted(cuts, 'client')} cut off`;
-  return [`memory at ${node}: ${inMiB(residentBytes)}${budget} MiB (${parts.join(', ')})${cut}`];
-};
-
-const PRESSURE_TEXTS = {
-  alone: 'no client sent a request',
-  easy: 'requests met the target',
-  close: 'requests here or at a peer neared the target',
-  pressed: 'requests here or at a peer missed the target',
-} as const;
-
-/** How much time background work gets, and what for. */
-const backgroundOf = ({ node, admission }: Status): readonly string[] => {
-  const { readP99Ms, writeP99Ms, thresholdMs, pressure, slices, tasks } = admission;
-  const waits = `read ${inMs(readP99Ms)}, write ${inMs(writeP99Ms)}, target ${thresholdMs} ms`;
-  const head = ['TASK', 'TIME LIMIT', 'STEPS', 'WORKED', 'PAUSED'];
-  const rows = tasks
-    .filter(({ steps }) => steps > 0)
-    .map((each) => [
-      each.task + (each.active ? ' (active)' : ''),
-      `${each.slices} %`,
-      String(each.steps),
-      inMs(each.workedMs),
-      inMs(each.restedMs),
-    ]);
-  return [
-    `latency at ${node} (p99, last minute): ${waits}`,
-    `background work may use ${slices} % of the time (in the last seconds, ${PRESSURE_TEXTS[pressure]})`,
-    ...(rows.length === 0 ? [] : [tableText(head, rows).trimEnd()]),
-  ];
-};
-
-/** What became of deletes, and what holds up those that wait. */
-const reapingOf = ({ reaping }: Status): string => {
-  const { candidates, reaped, pruned, blockedBy, blockedForMs } = reaping;
-  // Nodes send each other this reason and compare it, so it is reworded only here.
-  const reason = blockedBy?.replace('it stands in for an owner', 'it holds a copy as a fallback');
-  const blocked =
-    reason === undefined ? '' : `; blocked for ${Math.round(blockedForMs / 1000)} s: ${reason}`;
-  return `cleanup: ${counted(reaped, 'deleted key')} purged, ${counted(pruned, 'version list')} shortened, ${candidates} waiting${blocked}`;
-};
-
-const inMs = (ms: number | undefined): string => (ms === undefined ? '-' : `${ms.toFixed(1)} ms`);

@@ -55,6 +55,26 @@ statuses('does not call requests fast below the figures of a slow minute', () =>
   assert.match(text, /last minute.* 272.0 ms.*\n.*in the last seconds, requests met the target/);
 });
 
+statuses('shows internals to a terminal only when they matter', () => {
+  const uses = { rowCache: 0, segmentCache: 0, writeBuffer: 0, writeLog: 0, peers: 0, clients: 0 };
+  const healthy = {
+    ...viewOf('n1', () => false),
+    memory: { budgetBytes: 0, residentBytes: 9, uses, clientsBytesMax: 8, cuts: 0 },
+    admission: { tasks: [], pressure: 'pressed' },
+    reaping: { candidates: 5, blockedBy: 'n2 is down', blockedForMs: 1000 },
+    incomplete: 0,
+    transfers: { moving: 0 },
+  };
+  const shown = (change, detail = 'relevant') =>
+    tableOf({ ...healthy, ...change }, detail).match(/^(memory|latency|background|cleanup)/gm);
+  assert.equal(shown({}), null);
+  assert.deepEqual(shown({}, 'all'), ['memory', 'latency', 'background', 'cleanup']);
+  assert.deepEqual(shown({ memory: { ...healthy.memory, cuts: 1 } }), ['memory']);
+  assert.deepEqual(shown({ memory: { ...healthy.memory, budgetBytes: 8 } }), ['memory']);
+  assert.deepEqual(shown({ transfers: { moving: 3 } }), ['latency', 'background']);
+  assert.deepEqual(shown({ reaping: { ...healthy.reaping, blockedForMs: 60_000 } }), ['cleanup']);
+});
+
 statuses('names versions that differ, and takes none for 0.1.0', () => {
   const views = [{ node: 'n1', version: '0.2.0' }, { node: 'n2' }, { node: 'n3' }];
   assert.deepEqual(versionNotes(views), [
