@@ -26,6 +26,8 @@ import { withHomeSite } from './server/strong-prefixes.ts';
 import { planStrongStart, runStrongStart } from './server/strong-start.ts';
 import { startTemporary } from './server/temporary-node.ts';
 import type { TemporaryNodeOptions } from './server/temporary-node.ts';
+import { untilReady } from './server/until-ready.ts';
+import type { ReadyOptions } from './server/until-ready.ts';
 
 export { CoterieError } from './core/base/errors.ts';
 export { DataDirectoryError } from './adapters/data-lock.ts';
@@ -34,6 +36,7 @@ export type { Codec } from './client/datatypes/codecs.ts';
 export type { LocalClientOptions } from './client/calls/options.ts';
 export type { NodeOptions } from './server/node-options.ts';
 export type { TemporaryNodeOptions } from './server/temporary-node.ts';
+export type { ReadyOptions } from './server/until-ready.ts';
 export type { NodeStatus, Status } from './node/runtime/telemetry/status.ts';
 export type { SecurityFiles } from './ports/credentials.ts';
 
@@ -47,6 +50,11 @@ export type RunningNode = {
   readonly redisUrl: string | undefined;
   /** What the node knows of the cluster and itself. */
   status(): Status;
+  /**
+   * Resolves once the node accepts writes. Rejects with CoterieError NOT_READY and the cause after
+   * `timeoutMs`, CANCELLED if `signal` is aborted, and GOING_AWAY if the node stops.
+   */
+  ready(options?: ReadyOptions): Promise<void>;
   /** The client API on this node, without a socket. Throws CoterieError for an invalid option. */
   client(options?: LocalClientOptions): Client;
   /** As a callback, it ignores arguments that are not options. */
@@ -125,6 +133,7 @@ export const startNode: StartNode<RunningNode> = async (
       inspectorUrl: admin?.inspectorUrl,
       redisUrl: redis?.url,
       status: () => node.status(),
+      ready: (wait) => untilReady(node, localStop, wait),
       client,
       reload: () => security.reload(node, redis),
       stop,

@@ -177,6 +177,7 @@ export const checkNearCacheOptions = checkBy({
   bytesMax: number(1),
 });
 export const checkCachedReadOptions = checkBy({ timeoutMs: CHECKED_WHERE_USED, signal: SIGNAL });
+export const checkReadyOptions = checkBy({ timeoutMs: number(0), signal: SIGNAL });
 export const checkLeaseOptions = checkBy({
   ttlMs: number(100, 86_400_000),
   timeoutMs: number(0),

@@ -66,6 +66,18 @@ const siteStatusOf = (ring: SiteRing): SiteStatus => ({
   moving: ring.table.filter((_, index) => isMovingIn(ring, partitionId(index))).length,
 });
 
+/**
+ * The members that have never announced an address, while the cluster's features wait for them. In a
+ * new cluster these are the founders that have yet to run.
+ */
+export const unmetFounders = ({
+  nodes,
+  features,
+}: Pick<Status, 'nodes' | 'features'>): readonly NodeId[] => {
+  const awaited = new Set(features.pending.flatMap(({ behind }) => behind.map(({ node }) => node)));
+  return nodes.flatMap(({ id, address }) => (address === '' && awaited.has(id) ? id : []));
+};
+
 export const membershipNotes = (sources: Sources): readonly (string | false)[] => {
   const { self, map, ring, features, place } = sources;
   const { members, retired, n } = ring.inForce;
