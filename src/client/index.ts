@@ -1,6 +1,5 @@
 /** `coterie/client`: the client library for Node. */
-import { inspect } from 'node:util';
-import { CounterFace, MapFace, SetFace } from './datatypes/causal-types.ts';
+import './console-output.ts';
 import type { Client } from './api/client.ts';
 import { connectOn } from './api/connect.ts';
 import type { ConnectOptions } from './calls/options.ts';
@@ -9,14 +8,6 @@ import { NODE_PLATFORM } from './transport/node-platform.ts';
 export * from './exports.ts';
 export { signToken } from './sign-token.ts';
 export type { SignOptions } from './sign-token.ts';
-
-// What they hold is private: a full cart would be logged as empty.
-for (const { prototype } of [MapFace, SetFace, CounterFace]) {
-  const shown = function (this: { toJSON(): unknown }): unknown {
-    return this.toJSON();
-  };
-  Object.defineProperty(prototype, inspect.custom, { value: shown });
-}
 
 /**
  * A client of the cluster whose nodes answer at `seeds`: one or more `ws://host:port`, in a list or

@@ -5,6 +5,8 @@ import type { Client } from '../client/api/client.ts';
 import { LoopPacer } from '../client/api/loop-pacer.ts';
 import { Stamps } from '../client/api/stamps.ts';
 import { localOptionsOf } from '../client/calls/option-checks.ts';
+// oxlint-disable-next-line import/no-unassigned-import -- a program may never import the client
+import '../client/console-output.ts';
 import { clientOver } from '../client/direct-transport.ts';
 import { localHandler } from '../node/clients/client-api/local-handler.ts';
 import { LocalTraffic, localIdentity } from '../node/clients/client-api/local-traffic.ts';
