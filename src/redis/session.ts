@@ -387,6 +387,8 @@ export class Session implements ByteStreamEvents, RedisConnection {
     this.traffic.requests += 1;
     if (this.access.isOneTooMany())
       return this.#closeWith('unauthorized', 'NOAUTH too many commands without a valid token');
+    if (parsed.type === 'handshake')
+      return this.#closeWith('http', 'ERR this is the Redis port, which takes no WebSocket');
     if (parsed.type === 'invalid')
       return this.#closeWith('protocol', `ERR Protocol error: ${parsed.why}`);
     if (parsed.type === 'too-large') {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { failure } from '../../src/cli/data/data.ts';
 import { programFor } from '../../src/cli/program.ts';
 import { siteOfEachNode } from '../../src/cli/run/site-sizes.ts';
-import { CoterieError, sortKey } from '../../src/client/index.ts';
+import { CoterieError, connect, sortKey } from '../../src/client/index.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
 import { startNode } from '../nodes.ts';
@@ -154,6 +154,20 @@ commands('the Redis port is told from the other one', async () => {
   await says(`get k --url ${url.replace('//', '//:secret@')}`, 2, '', /\*\*\*@.* is a Redis port/);
   await says(`get k --timeout 2s --url ${new URL(url).host}`, 2, '', /is a Redis port/);
   await assert.rejects(startNode({ ...options, redis: 'rediss://127.0.0.1:0' }), /needs tls.cert/);
+});
+
+commands('connect says that it was given the Redis port, and hides the password', async () => {
+  const { url } = node.status().redis;
+  assert.throws(() => connect(url.replace('//', '//:secret@')), {
+    code: 'BAD_ARGUMENT',
+    message: /^a redis:\/\/ address is a Redis port\. Connect to [^@]*$/,
+  });
+  const client = connect(url.replace('redis:', 'ws:'), { timeoutMs: 2000 });
+  try {
+    await assert.rejects(client.get('k'), { code: 'UNREACHABLE', message: /this is a Redis port/ });
+  } finally {
+    await client.close();
+  }
 });
 
 commands('a terminal gets the internals of a healthy status only with --verbose', async () => {

@@ -280,6 +280,12 @@ redis('a connection that begins like HTTP is closed before anything runs', () =>
   }
 });
 
+redis("coterie's own client is told that it has the wrong port, and runs nothing", () => {
+  const { client, asked } = portWith();
+  client.write('GET /v1 HTTP/1.1\r\nUpgrade: websocket\r\n\r\nSET a 1\r\n');
+  assert.deepEqual([client.state, client.heard(), asked], ['ended', ['-ERR'], []]);
+});
+
 redis('a command that is too large is refused, and a nested one ends the connection', () => {
   const { client, asked } = portWith({ links: { clientFrameBytesMax: 2000 } });
   client.send(

@@ -17,12 +17,12 @@ export const refuseRedisAddress = (urls: string): void => {
   if (address !== undefined) throw wrongPort(address);
 };
 
-/** A Redis port hangs up on a WebSocket handshake, but so does a port with TLS: a PING tells which. */
+/** An older Redis port hangs up on a WebSocket handshake, but so does a port with TLS: a PING tells which. */
 export const refuseRedisPort = async (
   urls: readonly string[],
   { message }: Error,
 ): Promise<void> => {
-  if (!/hang up|ECONNRESET|Parse Error/.test(message)) return;
+  if (!/hang up|ECONNRESET|Parse Error|is a Redis port/.test(message)) return;
   const areRedis = await Promise.all(urls.map((url) => speaksRedis(url).catch(() => false)));
   // Otherwise a node may have got the request, and the user must hear its outcome.
   if (areRedis.every(Boolean)) throw wrongPort(urls[0]!);

@@ -10,6 +10,7 @@ import { bytesOfString } from '../../core/base/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import { REPLY_BYTES_MAX, SUBPROTOCOL } from '../../wire/client-messages.ts';
+import { REDIS_PORT_ADVICE } from './node-connection.ts';
 import type { Sockets } from './node-connection.ts';
 
 const { WebSocket } = library;
@@ -27,7 +28,10 @@ const GOODBYE_MS = 500;
 
 /** What a failed TLS handshake says in the words of the system, and what to do about it. */
 const TLS_ADVICE: readonly (readonly [RegExp, string])[] = [
-  [/^ws:.* socket hang up/, 'if the node serves with TLS, say wss: instead of ws:'],
+  [
+    /^ws:.* socket hang up/,
+    'if the node uses TLS, say wss: instead of ws:, and check that this is not a Redis port',
+  ],
   [/wrong version number/, 'the node serves without TLS: say ws: instead of wss:'],
   [
     /self.signed certificate|unable to (verify the first|get (local )?issuer) certificate/,
@@ -35,7 +39,11 @@ const TLS_ADVICE: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-const failureOf = (address: string, { message }: Error): string => {
+/** Node.js attaches the bytes that are not HTTP to its parse error. */
+type DialError = Error & { readonly rawPacket?: unknown };
+
+const failureOf = (address: string, { message, rawPacket }: DialError): string => {
+  if (/^-[A-Z]+ /.test(String(rawPacket))) return `this is ${REDIS_PORT_ADVICE}`;
   const advice = TLS_ADVICE.find(([sign]) => sign.test(`${address} ${message}`))?.[1];
   return advice === undefined ? message : `${message.trim()}; ${advice}`;
 };

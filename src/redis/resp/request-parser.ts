@@ -20,12 +20,14 @@ export type ParserLimits = {
   readonly skipsLarge: boolean;
 };
 
-/** After `invalid` or `http` the parser must not be used any more. */
+/** After `invalid`, `http` or `handshake` the parser must not be used any more. */
 export type Parsed =
   | { readonly type: 'command'; readonly words: readonly Uint8Array[] }
   | { readonly type: 'too-large'; readonly why: string }
   | { readonly type: 'invalid'; readonly why: string }
-  | { readonly type: 'http' };
+  | { readonly type: 'http' }
+  /** The first line of coterie's own client, which was given the wrong port. */
+  | { readonly type: 'handshake' };
 
 /** The part of a command that the next byte belongs to. */
 type Expected =
@@ -50,6 +52,7 @@ const TRUSTED_BYTES = 32 * 1024;
 const [TAB, LF, CR, SPACE, DOLLAR, STAR, MINUS, ZERO] = [9, 10, 13, 32, 36, 42, 45, 48];
 const NO_BYTES = new Uint8Array(0);
 const HTTP_REQUEST_LINE = /^\S+ \S+ HTTP\/\d(?:\.\d)?\r?$/;
+const HANDSHAKE_LINE = 'GET /v1 HTTP/1.1\r';
 const HTTP_LINE = /^(?:post\s|host:)/i;
 
 const invalid = (why: string): Parsed => ({ type: 'invalid', why });
@@ -268,6 +271,7 @@ export class RequestParser {
     this.#line = found < 0 ? line : '';
     if (found < 0) return undefined;
     this.#expected = 'start';
+    if (this.#isFirst && line === HANDSHAKE_LINE) return { type: 'handshake' };
     if (HTTP_LINE.test(line) || (this.#isFirst && HTTP_REQUEST_LINE.test(line))) {
       return { type: 'http' };
     }
