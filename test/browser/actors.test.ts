@@ -57,6 +57,19 @@ actors('it shows what a kill and a restart do, and the address names the actor',
   await open('n1 antiEntropy');
   await says('.events li', /catch-up ended peer n3/);
 
+  await page.setViewportSize({ width: 1440, height: 900 });
+  const rows = page.locator('[data-actor^="n1 "]');
+  for (const row of await rows.evaluateAll((all) => all.map(({ dataset }) => dataset.actor))) {
+    await open(row);
+    await page.waitForSelector(`.chart[data-machine=${row.slice(3)}]`);
+    assert.match(await page.locator('.job').innerText(), /^[A-Z].{20,}\.$/, row);
+    const isWhole = (chart) =>
+      chart.scrollWidth <= chart.clientWidth &&
+      chart.scrollHeight <= chart.clientHeight &&
+      chart.getBoundingClientRect().bottom + scrollY <= innerHeight;
+    assert.ok(await page.locator('.chart').evaluate(isWhole), row);
+  }
+
   await page.setViewportSize({ width: 1280, height: 720 });
   await db.put('last', 'x');
   await page.click('[data-view-button=requests]');

@@ -39,7 +39,7 @@ const OPTIONS = {
 } as const;
 const TEXT_PX = 6.3;
 const LINE_PX = 14;
-/** Regions of a parallel machine fill rows of this width. */
+/** Regions of a parallel machine fill rows of this width, or wider ones that keep the chart square. */
 const ROW_PX = 840;
 
 export const layOutCharts = async (): Promise<Readonly<Record<string, Chart>>> => {
@@ -56,9 +56,12 @@ const layOutRegions = async (root: StateNode): Promise<Chart> => {
   let [x, y, rowHeight, width] = [0, 0, 0, 0];
   const states: ChartState[] = [];
   const edges: ChartEdge[] = [];
-  for (const region of Object.values(root.states)) {
-    const chart = await layOut(root, [region]);
-    if (x > 0 && x + chart.width > ROW_PX) [x, y, rowHeight] = [0, y + rowHeight, 0];
+  const regions: Chart[] = [];
+  for (const region of Object.values(root.states)) regions.push(await layOut(root, [region]));
+  const area = regions.reduce((sum, chart) => sum + chart.width * chart.height, 0);
+  const rowPx = Math.max(ROW_PX, 1.15 * Math.sqrt(area));
+  for (const chart of regions) {
+    if (x > 0 && x + chart.width > rowPx) [x, y, rowHeight] = [0, y + rowHeight, 0];
     const [dx, dy] = [x, y];
     states.push(...chart.states.map((state) => ({ ...state, x: state.x + dx, y: state.y + dy })));
     edges.push(...chart.edges.map((edge) => movedEdge(edge, dx, dy)));

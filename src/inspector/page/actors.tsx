@@ -1,5 +1,6 @@
 /** The long-lived actors of each node, as a tree, and one of them with its chart. */
 import { signal } from '@preact/signals';
+import { jobOf } from '../data/actor-jobs.ts';
 import { idleTicksOf } from '../data/idle-ticks.ts';
 import type { ActorGauge, InspectionRecord } from '../data/records.ts';
 import { inPlainWords } from '../data/words.ts';
@@ -102,6 +103,7 @@ const NodeActors = ({ id, picked }: { readonly id: string; readonly picked: Chos
         <tr
           tabIndex={0}
           data-actor={`${id} ${gauge.actor}`}
+          title={jobOf(gauge.actor)}
           aria-selected={picked.node === id && picked.actor === gauge.actor}
           onClick={() => (openActor.value = { node: id, actor: gauge.actor })}
           onKeyDown={(event) => {
@@ -215,6 +217,7 @@ const ActorDetail = ({ picked }: { readonly picked: Chosen }) => {
       aside={<button onClick={showContext}>show its context</button>}
     >
       <div class="in-view">
+        <p class="job muted">{jobOf(actor)}</p>
         <Summary key={`${node} ${actor}`} node={node} actor={actor} />
         <MachineChart machine={actor} state={gauge?.state} taken={gauge?.taken} />
       </div>

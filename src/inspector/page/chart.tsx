@@ -10,8 +10,6 @@ import { Segments } from './bits.tsx';
 
 const LINE_PX = 14;
 const MARGIN_PX = 24;
-/** Even to fit, a chart is drawn no smaller than this, at which its labels can be read. */
-const SCALE_MIN = 0.85;
 const ZOOMS = ['fit', '75%', '100%', '150%'];
 
 const charts = unpackCharts(packed);
@@ -59,8 +57,8 @@ export const MachineChart = ({
           style={
             zoom === 'fit'
               ? {
-                  minWidth: `${(width + 8) * SCALE_MIN}px`,
-                  minHeight: `${(chart.height + 8) * SCALE_MIN}px`,
+                  minWidth: `calc(${width + 8}px * var(--scale-min))`,
+                  minHeight: `calc(${chart.height + 8}px * var(--scale-min))`,
                   maxWidth: `${width * 1.15}px`,
                 }
               : { width: `${(width * parseInt(zoom)) / 100}px` }
