@@ -35,6 +35,11 @@ actors('it shows what a kill and a restart do, and the address names the actor',
     await Promise.all(Array.from({ length: 30 }, (_, j) => db.put(`cart:${i + j}`, 'x')));
   }
   await says('.summary', /The last commit wrote \d+ changes?(?: of \d+ bytes)? in [\d.]+ ms/);
+  await page.click('[data-view-button=log]');
+  await says('[data-panel=log] tr', /peer\.down.*n3/);
+  assert.equal(await page.locator('[data-panel=log] tr:not(.log)').count(), 0);
+  await page.getByRole('button', { name: 'actors and requests' }).click();
+  await page.waitForSelector('[data-panel=log] tr.state');
   await page.click('[data-view-button=ring]');
   for (const place of ['[data-chip=n3]', '[data-member=n3]', '.legend li'])
     await says(place, /n3.*down/);

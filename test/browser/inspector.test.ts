@@ -81,6 +81,10 @@ const open = async (viewport: { width: number; height: number }): Promise<Page> 
 };
 
 const view = (name: string): Promise<void> => page.click(`[data-view-button=${name}]`);
+const viewWholeLog = async (): Promise<void> => {
+  await view('log');
+  await page.getByRole('button', { name: 'actors and requests' }).click();
+};
 const panel = (name: string): Locator => page.locator(`[data-panel="${name}"]`);
 const statusNow = async (): Promise<Status> => (await client.status()) as unknown as Status;
 
@@ -224,7 +228,7 @@ inspector('Health shows what the nodes measured before the page was opened', asy
 });
 
 inspector('the log hides idle ticks until they are asked for', async () => {
-  await view('log');
+  await viewWholeLog();
   const button = page.getByRole('button', { name: 'idle ticks' });
   const ticks = panel('log').locator('tr', { hasText: /failureDetector.*after tick/ });
   assert.equal(await button.getAttribute('aria-pressed'), 'false');
@@ -341,7 +345,7 @@ inspector('a paused list of requests stays as it is', async () => {
   const keys = () => list.locator('td.key').allInnerTexts();
   const before = await keys();
   await client.put('while:paused:list', 'x');
-  await view('log');
+  await viewWholeLog();
   await says(panel('log').locator('tbody'), 'while:paused:list');
   await view('requests');
   assert.deepEqual(await keys(), before);
@@ -377,7 +381,7 @@ inspector('a list stands still under the pointer, so that its rows can be clicke
 });
 
 inspector('the log is in the order of time, whichever node tells first', async () => {
-  await view('log');
+  await viewWholeLog();
   await page.getByRole('button', { name: 'idle ticks' }).click();
   const rows = panel('log').locator('tbody tr');
   for (const id of ['n1', 'n2', 'n3']) await rows.filter({ hasText: id }).nth(5).waitFor();
@@ -622,7 +626,7 @@ inspector('every long-lived actor has its chart, its state and its context', asy
 inspector(
   'the log filters, pauses and exports what Perfetto and the page itself open',
   async () => {
-    await view('log');
+    await viewWholeLog();
     await page.waitForSelector('[data-panel=log] tbody tr');
     await page.getByRole('button', { name: 'idle ticks' }).click();
     await page.getByLabel('filter the log').fill('membership');

@@ -85,6 +85,7 @@ recording('time runs both ways, and every view follows', async () => {
   );
   assert.equal(await shown(), causes.size);
   await page.click('[data-view-button=log]');
+  await page.getByRole('button', { name: 'actors and requests' }).click();
   assert.match(await page.locator('[data-panel=log] tbody tr').first().innerText(), / s/);
   await page.getByLabel('event after').click();
   const moment = Number(await page.getByLabel('moment').inputValue());

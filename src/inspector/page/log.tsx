@@ -9,6 +9,7 @@ import {
   NodeName,
   Panel,
   Pause,
+  Segments,
   Steady,
   factsText,
   moveFocus,
@@ -19,7 +20,16 @@ import { exportOf } from '../data/story-rows.ts';
 import { inPlainWords } from '../data/words.ts';
 import { perfettoOf } from './perfetto.ts';
 import { openStory } from './story.tsx';
-import { droppedTotal, frozen, happened, memberIds, records, stories, tick } from './store.ts';
+import {
+  droppedTotal,
+  frozen,
+  happened,
+  isLogEvent,
+  memberIds,
+  records,
+  stories,
+  tick,
+} from './store.ts';
 
 const ROWS_MAX = 300;
 /** The types of records, and what the page calls them. */
@@ -35,6 +45,9 @@ const KINDS: Readonly<Record<InspectionRecord['type'], string>> = {
 };
 type Row = (typeof records)[number];
 
+const SCOPES = ['log events', 'actors and requests'] as const;
+
+const scope = signal<(typeof SCOPES)[number]>('log events');
 const text = signal('');
 const held = signal<readonly Row[] | undefined>(undefined);
 const hidden = signal<ReadonlySet<string>>(new Set());
@@ -88,31 +101,22 @@ export const Log = () => {
         </>
       }
     >
-      <div class="segments wrap pad" role="group" aria-label="kinds">
-        {Object.entries(KINDS).map(([kind, name]) => (
-          <button aria-pressed={!hidden.value.has(kind)} onClick={() => toggle(kind)}>
-            {name}
-          </button>
-        ))}
-        <button
-          aria-pressed={showsIdleTicks.value}
-          title="timers and gossip that found nothing to do"
-          onClick={() => (showsIdleTicks.value = !showsIdleTicks.value)}
-        >
-          idle ticks
-        </button>
+      <div class="aside pad">
+        <Segments
+          label="scope"
+          all={SCOPES}
+          chosen={scope.value}
+          choose={(it) => (scope.value = it)}
+        />
         {droppedTotal.value > 0 ? (
           <span class="muted">
             {droppedTotal.value} records were dropped since this page was opened
           </span>
         ) : null}
       </div>
+      {scope.value === 'log events' ? null : <Kinds />}
       {rows.length === 0 ? (
-        <Empty title={records.length === 0 ? 'Nothing happened yet' : 'Nothing matches'}>
-          {records.length === 0
-            ? 'Requests, log lines and the events of actors appear here.'
-            : `Change the filter or the kinds${showsIdleTicks.value ? '' : ', or show idle ticks'}.`}
-        </Empty>
+        <NoRows />
       ) : (
         <Steady held={held} rows={happened}>
           <table class="rows log">
@@ -131,7 +135,7 @@ export const Log = () => {
                   >
                     <WhenAndWhere row={row} />
                     <td>{shortActor(row.actor)}</td>
-                    <td class="kind wide">{KINDS[row.type]}</td>
+                    <td class="kind wide">{row.type === 'log' ? row.state : KINDS[row.type]}</td>
                     <td>
                       {whatOf(row)}
                       {row.peer === undefined
@@ -155,6 +159,40 @@ export const Log = () => {
   );
 };
 
+const Kinds = () => (
+  <div class="segments wrap pad" role="group" aria-label="kinds">
+    {Object.entries(KINDS).map(([kind, name]) => (
+      <button aria-pressed={!hidden.value.has(kind)} onClick={() => toggle(kind)}>
+        {name}
+      </button>
+    ))}
+    <button
+      aria-pressed={showsIdleTicks.value}
+      title="timers and gossip that found nothing to do"
+      onClick={() => (showsIdleTicks.value = !showsIdleTicks.value)}
+    >
+      idle ticks
+    </button>
+  </div>
+);
+
+const NoRows = () => {
+  if (scope.value === 'log events') {
+    return (
+      <Empty title={text.value === '' ? 'No log events yet' : 'No log event matches'}>
+        Events such as peer.down appear here. Choose “actors and requests” to see every step.
+      </Empty>
+    );
+  }
+  return (
+    <Empty title={records.length === 0 ? 'Nothing happened yet' : 'Nothing matches'}>
+      {records.length === 0
+        ? 'Requests, log lines and the events of actors appear here.'
+        : `Change the filter or the kinds${showsIdleTicks.value ? '' : ', or show idle ticks'}.`}
+    </Empty>
+  );
+};
+
 const WhenAndWhere = ({ row }: { readonly row: Row }) => (
   <>
     <td class="mono muted">
@@ -171,13 +209,14 @@ const isRecord = (row: Row): row is InspectionRecord => 'seq' in row;
 const newest = (all: readonly Row[]): readonly Row[] => {
   const rows: Row[] = [];
   const wanted = text.value.toLowerCase();
-  const idle = idleTicksOf(showsIdleTicks.value ? [] : all.filter(isRecord));
+  const isOfAll = scope.value !== 'log events';
+  const idle = idleTicksOf(isOfAll && !showsIdleTicks.value ? all.filter(isRecord) : []);
   for (let i = all.length - 1; i >= 0 && rows.length < ROWS_MAX; i--) {
     const row = all[i]!;
     if (!isRecord(row)) {
       // Dropped records match no filter.
-      if (wanted === '' && hidden.value.size === 0) rows.push(row);
-    } else if (!hidden.value.has(row.type) && !idle.has(row)) {
+      if (isOfAll && wanted === '' && hidden.value.size === 0) rows.push(row);
+    } else if (isOfAll ? !hidden.value.has(row.type) && !idle.has(row) : isLogEvent(row)) {
       if (wanted === '' || lineOf(row).includes(wanted)) rows.push(row);
     }
   }

@@ -38,6 +38,8 @@ export type Link = 'connecting' | 'connected' | 'lost';
 const HISTORY_MAX = 250;
 const HISTORY_MS = 125_000;
 const RECORDS_MAX = 20_000;
+/** So many log events are kept beyond that, since a few busy seconds would push them all out. */
+const OLD_LOG_EVENTS_MAX = 300;
 /** The page shows so many records of one long-lived actor. */
 export const ACTOR_RECORDS_SHOWN = 100;
 /** A message not heard after this long never will be. */
@@ -287,11 +289,20 @@ const hear = (message: FeedMessage): void => {
         droppedTotal.value += tell.dropped;
         records.push({ dropped: tell.dropped, node, atMs: lastTold.get(node)?.atMs ?? Date.now() });
       }
-      if (records.length > RECORDS_MAX) records.splice(0, records.length - RECORDS_MAX);
+      if (records.length > RECORDS_MAX + OLD_LOG_EVENTS_MAX) forgetOldestRecords();
       changed = true;
       return;
     }
   }
+};
+
+/** What a node logs at its default level. */
+export const isLogEvent = (row: (typeof records)[number]): boolean =>
+  'seq' in row && row.type === 'log' && row.state !== 'debug';
+
+const forgetOldestRecords = (): void => {
+  const oldest = records.splice(0, records.length - RECORDS_MAX);
+  records.unshift(...oldest.filter(isLogEvent).slice(-OLD_LOG_EVENTS_MAX));
 };
 
 /** The cluster of the node that serves this page. */
