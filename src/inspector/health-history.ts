@@ -9,8 +9,11 @@ const TICK_MS = 1000;
 const SAMPLE_MS = 5000;
 const KEPT_MS = 3_600_000;
 
-/** Each figure is the highest of the samples in the `HISTORY_POINT_MS` from `atMs`. */
-type Point = { readonly atMs: number; figures: readonly (number | null)[] };
+/**
+ * Each figure is the highest of the samples from `fromMs` to `atMs`. A point is dated by its last
+ * sample, or a rising count would be drawn too early, and fall where the page's live samples follow.
+ */
+type Point = { readonly fromMs: number; atMs: number; figures: readonly (number | null)[] };
 
 export class HealthHistory {
   readonly #clock: Clock;
@@ -54,11 +57,12 @@ export class HealthHistory {
 
   #add(nowMs: number, measures: Measures): void {
     this.#names = Object.keys(measures);
-    if (nowMs - (this.#points.at(-1)?.atMs ?? -Infinity) >= HISTORY_POINT_MS) {
-      this.#points = this.#points.filter(({ atMs }) => nowMs - atMs < KEPT_MS);
-      this.#points.push({ atMs: nowMs, figures: [] });
+    if (nowMs - (this.#points.at(-1)?.fromMs ?? -Infinity) >= HISTORY_POINT_MS) {
+      this.#points = this.#points.filter(({ fromMs }) => nowMs - fromMs < KEPT_MS);
+      this.#points.push({ fromMs: nowMs, atMs: nowMs, figures: [] });
     }
     const point = this.#points.at(-1)!;
+    point.atMs = nowMs;
     point.figures = Object.values(measures).map((figure, at) => {
       const before = point.figures[at] ?? null;
       return figure === undefined ? before : Math.max(before ?? 0, Number(figure.toFixed(2)));

@@ -15,7 +15,7 @@ kept('a peak of one sample is kept for an hour, and a failed sample is passed ov
   });
   world.advance(3_590_000);
   assert.deepEqual(history.read().names, ['load', 'unknown']);
-  assert.deepEqual(history.read().points[0], [3_589_000, [9, null]]);
+  assert.deepEqual(history.read().points[0], [3_579_000, [9, null]]);
   world.advance(60_000);
   assert.deepEqual(
     history.read().points.map(([, [load]]) => load),
@@ -25,6 +25,17 @@ kept('a peak of one sample is kept for an hour, and a failed sample is passed ov
   const before = samples;
   world.advance(60_000);
   assert.equal(samples, before);
+});
+
+kept('a rising count is never dated before the node had it', () => {
+  const world = new WorldClock();
+  const clock = new LifeClock(world);
+  const history = new HealthHistory(clock, () => ({ keys: clock.monotonicMs() }));
+  world.advance(42_000);
+  const { points } = history.read();
+  assert.equal(points.length, 3);
+  for (const [ageMs, [keys]] of points) assert.equal(keys, clock.monotonicMs() - ageMs);
+  history.close();
 });
 
 kept.run();

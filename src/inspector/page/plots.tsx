@@ -13,6 +13,8 @@ const LIVE_MS = 120_000;
 const SPANS_MS = [LIVE_MS, 480_000, 1_200_000];
 const HOUR_MS = 3_600_000;
 const LIVE_GAP_MS = 5000;
+/** A live sample may have been measured this long before the page hears it. */
+const LIVE_LAG_MS = 1500;
 
 const kept = signal<ReadonlyMap<string, Line['points']>>(new Map());
 
@@ -40,7 +42,7 @@ export const Plots = ({ titles }: { readonly titles: readonly string[] }) => {
   const lines = memberIds.value.map((id): Line => {
     const live = nodes.value.get(id)?.history ?? [];
     const hour = isLive ? [] : (kept.value.get(id) ?? []);
-    const endMs = hour.at(-1)?.atMs ?? 0;
+    const endMs = (hour.at(-1)?.atMs ?? 0) + LIVE_LAG_MS;
     return { id, points: [...hour, ...live.filter(({ atMs }) => atMs > endMs)] };
   });
   const ageMs = Date.now() - Math.min(...lines.map(({ points }) => points[0]?.atMs ?? Infinity));
