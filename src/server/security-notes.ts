@@ -10,12 +10,12 @@ export const chromiumNote = (
 ): string | false =>
   credentials.tls()?.ca !== undefined &&
   origins.length + credentials.issuers().origins.length > 0 &&
-  `${self} allows web pages, but Chromium cannot connect to a node with --tls-ca: use --secret-file instead, or put a proxy in front`;
+  `${self} allows web pages, but Chromium cannot connect to a node with --tls-ca. Use --secret-file instead, or put a proxy in front of the node.`;
 
 /**
  * The error may quote the file, and any client may read the status, so only the setting is named.
  */
 export const reloadNote = (self: string, { message }: Error): string => {
   const setting = /^(tokensFile|secretFile)/.exec(message)?.[0] ?? 'TLS files';
-  return `${self} could not reload its ${setting}, and keeps all its old credentials: see security.unchanged in its log, then reload again`;
+  return `${self} could not reload its ${setting}, and keeps all its old credentials. Fix the error that security.unchanged names in its log, and reload again.`;
 };

@@ -7,6 +7,7 @@ import type { Trace } from '../ports/trace.ts';
 import type { RedisListener } from './redis.ts';
 import { chromiumNote, reloadNote } from './security-notes.ts';
 import type { StartPlan } from './start-plan.ts';
+import type { Notes } from '../node/runtime/telemetry/notes.ts';
 
 export class NodeSecurity {
   readonly #id: NodeId;
@@ -30,7 +31,10 @@ export class NodeSecurity {
   };
 
   /** For the status. */
-  readonly notes = (): readonly (string | false)[] => [this.#failedReload, this.#chromiumNote()];
+  readonly notes = (): Notes => ({
+    'reload-failed': this.#failedReload,
+    'pages-blocked': this.#chromiumNote(),
+  });
 
   /** Logs what is doubtful or invalid in the files. */
   warn(): void {

@@ -122,7 +122,72 @@ export type Status = {
   readonly quorums?: { readonly r: number; readonly w: number };
   /** What an operator should know, in sentences. */
   readonly notes: readonly string[];
+  /** The same notes by their codes. Earlier releases do not report codes. */
+  readonly notesByCode?: NotesByCode;
 };
+
+export type NotesByCode = { readonly [Code in NoteCode]?: readonly string[] };
+
+/**
+ * A code stays, while the text of its notes may change. Commands of earlier releases look for the
+ * phrases that `inspector/data/note-codes.ts` lists, so those stay too.
+ */
+export type NoteCode =
+  // Members and links.
+  | 'not-a-member'
+  | 'duplicate-id'
+  | 'too-few-nodes'
+  | 'features-pending'
+  | 'release-too-old'
+  | 'other-cluster'
+  | 'link-broken'
+  | 'clock-skew'
+  | 'site-mismatch'
+  | 'site-removed'
+  | 'site-filling'
+  // Credentials and connections.
+  | 'peer-refused'
+  | 'tls-refused'
+  | 'certificate-invalid'
+  | 'reload-failed'
+  | 'pages-blocked'
+  | 'host-refused'
+  | 'origin-refused'
+  | 'token-refused'
+  | 'connection-limit'
+  | 'descriptors-low'
+  // Disks.
+  | 'disk-full'
+  | 'disk-low'
+  | 'disk-slow'
+  | 'disk-damaged'
+  | 'unsaved-changes'
+  | 'keys-damaged'
+  | 'cache-full'
+  | 'cache-too-large'
+  | 'eviction-blocked'
+  // Rebalancing and repair.
+  | 'rebuilding'
+  | 'rebalancing'
+  | 'rebalancing-paused'
+  | 'waits-for-node'
+  | 'node-leaving'
+  | 'node-behind'
+  | 'hints-old'
+  | 'removed-may-return'
+  | 'purging-blocked'
+  // Strong keys.
+  | 'strong-no-acceptors'
+  | 'strong-no-vote'
+  | 'strong-no-majority'
+  // Load.
+  | 'overloaded'
+  | 'node-aside'
+  | 'node-slow'
+  | 'memory-short'
+  | 'thread-pool-busy'
+  | 'many-writers'
+  | 'log-dropped';
 
 export type AsideReport = Aside & { readonly node: NodeId };
 

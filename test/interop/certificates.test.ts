@@ -91,9 +91,11 @@ certificates(
     assert.match(unsafe.stderr, /TLS refuses connections to n4/);
 
     const n5 = await replace(1, 'n5');
-    const text = await statusUntil(n1.url, (each) => /wait for n4, .*refuse/.test(each));
+    const text = await statusUntil(n1.url, (each) =>
+      /n4 has been down .*refuses the link/.test(each),
+    );
     assert.match(text, /note: TLS refuses the link from n5 to n4 at wss:.*127\.0\.0\.1 is not in/);
-    assert.doesNotMatch(text, /node remove n[45]|check the network/);
+    assert.doesNotMatch(text, /node remove n[45]|check the network/i);
     assert.match(n5.log(), /peer\.unreachable.*"n4".*TLS.*127\.0\.0\.1 is not in/);
 
     for (const node of [n4, n5]) node.reload('right');

@@ -73,7 +73,10 @@ onLinux('a full map refuses puts with its reason, takes deletes, and loses nothi
   assert.equal(error.code, 'INSUFFICIENT_STORAGE', node.log());
   assert.match(error.message, /address space .*ulimit -v/);
   assert.ok(count > 128, `${count} puts`);
-  assert.match((await db.status()).notes.join(), /the address space of .* is full.*deletes go on/);
+  assert.match(
+    (await db.status()).notes.join(),
+    /the address space of .* is full.*still accepts deletes/,
+  );
   await eventually('it is logged', () => /"disk.low".*"address space"/.test(node.log()));
   for (let at = 0; at < 10; at++) await db.delete(`k${at}`, { dw: 1 });
   await eventually('puts resume', () => db.put('more', valueOf(0)).then(Boolean, () => false));

@@ -272,7 +272,7 @@ live(
       const client = node.client();
       await client.put('k', 'v');
       assert.deepEqual((await client.get('k')).texts(), ['v']);
-      assert.match(node.status().notes.join(), /replicas of each key: 1 of 3/);
+      assert.match(node.status().notes.join(), /each key has 1 replica instead of 3/);
       await using remote = connect(node.url);
       assert.deepEqual((await remote.get('k')).texts(), ['v']);
     } finally {

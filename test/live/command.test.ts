@@ -113,7 +113,7 @@ command(
     const own = { id: 'n4', seeds: ['ws://127.0.0.1:1'] } as const;
     const noteOf = async (place: { readonly zone?: string; readonly weight?: number }) => {
       await using node = await startNode({ ...own, ...place, dataDir: join(dir, 'newcomer') });
-      return node.status().notes.find((note) => note.startsWith('n4 is no member yet'));
+      return node.status().notes.find((note) => note.startsWith('n4 is not a member'));
     };
     assert.match((await noteOf({}))!, /`coterie node join n4`/);
     assert.match((await noteOf({ zone: 'r2', weight: 2 }))!, /`.* join n4 --zone r2 --weight 2`/);

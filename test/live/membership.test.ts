@@ -128,7 +128,7 @@ membership('3 → 4 → 5 → 4 → 3 under load: nothing acknowledged is lost',
   assert.equal(watched.code, 0, watched.stderr);
   await using left = connect(cluster.urlOf('n4'));
   const { notes } = (await left.status()) as unknown as { readonly notes: readonly string[] };
-  assert.match(notes.join(), /has left and holds nothing any more: stop it/);
+  assert.match(notes.join(), /has left the cluster, and holds no data\. Stop it/);
   await left.close();
   await settled(4);
   // The one that leaves last dies instead, and is removed for good.

@@ -379,7 +379,7 @@ operator(
       const { stdout: table } = await cli(['status'], url);
       assert.match(table, /^n1 \* .* 256 +- +ws:/m, 'a hint counts only for the node it is for');
       assert.match(table, /^n2 .* 256 +1 +ws:/m);
-      assert.match(table, /^hints: n1 keeps 1 write to deliver/m);
+      assert.match(table, /^hints: n1 holds 1 write that other nodes missed/m);
       const [top] = await json<{ answer: { keys: { key: string }[] } }[]>(['top-keys'], url);
       assert.equal(top!.answer.keys[0]?.key, 'hot');
       const ofHot = await cli(['explain', 'hot'], url);

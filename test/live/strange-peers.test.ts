@@ -284,7 +284,7 @@ peers('a node of another cluster is named to operators, with what to do', async 
   });
   const notes = () => second.status().notes.join();
   await eventually(notes, () =>
-    notes().includes(`${first.url} is in another cluster, ${cluster}:`),
+    notes().includes(`${first.url} is in another cluster, ${cluster}.`),
   );
 });
 

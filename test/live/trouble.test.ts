@@ -90,7 +90,7 @@ trouble('a node at its limit of connections says so', async () => {
   await using node = await startLoneNode(join(dir, 'limit'), ['--links-connections-max', '3']);
   await node.client.put('cart', 'milk');
   await crowd(node.url, /hang up|ECONNRESET|EPIPE/, async () => {
-    assert.match((await node.status()).notes.join('\n'), /n1 reached its limit of connections/);
+    assert.match((await node.status()).notes.join('\n'), /n1 reached its connection limit/);
     await node.logged('node.connection.refused');
     assert.ok((await node.metric('coterie_connections_refused_total{reason="limit"')) > 0);
   });

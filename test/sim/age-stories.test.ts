@@ -249,7 +249,7 @@ age('the status notes a key with over 1,000 writers once it is written, also aft
     assert.doesNotMatch(notesOf(world.hosts[first]), /writers/);
     run(first, 'del; incr');
     assert.equal(
-      /the key k has 100\d writers.*new name/.test(notesOf(world.hosts[first])),
+      /the key k has 100\d writers.*new key/.test(notesOf(world.hosts[first])),
       writers === 1000,
     );
   }
@@ -310,7 +310,7 @@ for (const who of ['one node', 'all nodes']) {
       for (const host of world.hosts) {
         assert.match(
           notesOf(host),
-          /restarts prevent purging, and n\d holds 1 deleted or expired key:/,
+          /restarts prevent purging, and n\d holds 1 deleted or expired key\./,
         );
         assert.equal(host.node.status().reaping.deadKeys.count, 1);
       }

@@ -49,7 +49,7 @@ stories('a node stays aside while it is slow, and the status follows the cause',
   const { world } = typed();
   suffer(world, world.hosts[2], slowDisk(80), 60_000);
   suffer(world, world.hosts[2], lateMessages, 10_000);
-  assert.match(notesOf(world.hosts[0]), /^n3 has stepped aside: its round trips/);
+  assert.match(notesOf(world.hosts[0]), /^n3 has stepped aside, .*: its round trips/);
   assert.doesNotMatch(world.transcript.join(), /node.aside.ended/);
 });
 
@@ -137,7 +137,7 @@ for (const [name, begin] of Object.entries({
     suffer(world, world.hosts[1], lateMessages, 20_000);
     assert.deepEqual([asideIn(world), timesAside(world)], [['n3'], 1]);
     const [notes, ...others] = new Set(world.hosts.map(notesOf));
-    assert.match(notes, /n2 is slow, but cannot step aside while n3 is aside: its round trips/);
+    assert.match(notes, /n2 is slow: its round trips.*n3 is already aside/);
     assert.deepEqual(others, []);
     count(world, 6000);
     assert.doesNotMatch(world.hosts.map(notesOf).join(), /n2/);

@@ -35,7 +35,7 @@ const until = (world: World, what: string, met: () => boolean, msMax = 60_000): 
 };
 
 const isBehind = ({ node }: Host): boolean =>
-  node!.status().notes.some((note) => note.includes('peers remember more than is on it'));
+  node!.status().notes.some((note) => note.includes('its disk was wiped or restored'));
 
 const alarms = ({ transcript }: World): readonly string[] =>
   transcript.filter((line) => line.includes('disk.behind'));
@@ -314,7 +314,7 @@ backups('who cannot be refilled says which dead node it needs, until that one is
   const awaited = transfers.waitsFor.map(({ node, partitions }) => [node, partitions]);
   assert.ok(incomplete > 0);
   assert.deepEqual(awaited, [[dead.id, incomplete]]);
-  assert.match(notes.join(), new RegExp(`wait for ${dead.id}, .*node remove ${dead.id}`));
+  assert.match(notes.join(), new RegExp(`${dead.id} has been down .*node remove ${dead.id}`));
   assert.equal(codeOf(c.ask(0, strictGet)), 'QUORUM_NOT_MET');
   first.node!.changeMembership({ type: 'remove', node: dead.id });
   until(c.world, 'refilled', () => wiped.node!.status().incomplete === 0);

@@ -130,7 +130,10 @@ going('who is out of the ring hands over what it holds, though `resume` does not
     const [first, , , gone] = c.world.hosts as [Host, Host, Host, Host];
     // The others were started anew since, say, or told to go on.
     c.ask(3, { type: 'admin', command: 'transfers.pause', args: {}, timeoutMs: 1000 }, 50);
-    assert.match(gone.node!.status().notes.join(), /paused its moves.*coterie transfers resume/);
+    assert.match(
+      gone.node!.status().notes.join(),
+      /rebalancing is paused.*coterie transfers resume/,
+    );
     first.node!.changeMembership({ type, node: gone.id });
     until(c.world, `it has left after ${type}`, () => gone.node!.state === 'left', 300_000);
   }
@@ -175,7 +178,7 @@ going('status lists who is no member while it owns partitions, and counts those 
   assert.deepEqual([leaving.state, leaving.health], ['leaving', 'healthy']);
   assert.deepEqual([removed.state, removed.health], ['removed', 'down']);
   assert.ok(leaving.partitions > 0 && removed.partitions > 0);
-  assert.match(status().notes.join(), /\d+ partitions are still moving/);
+  assert.match(status().notes.join(), /is rebalancing \d+ partitions/);
   const up = first.node!.metrics().find(({ name }) => name === 'coterie_peer_up')!;
   const down = up.values.filter(({ value }) => value === 0);
   assert.deepEqual(down, [{ labels: { peer: dead.id }, value: 0 }], 'an alert goes by it');
@@ -203,7 +206,7 @@ going('status names who is down and holds a change up, for as many partitions as
     assert.deepEqual(status().transfers.waitsFor, [], 'nothing moves');
     first.node!.changeMembership(change);
     c.world.clock.advance(1000);
-    assert.match(status().notes.join(), /wait for/);
+    assert.match(status().notes.join(), /blocks the transfer/);
     assert.doesNotMatch(status().notes.join(), /node remove/, 'it may only be restarting');
     c.world.clock.advance(19_000);
     const awaited = change.type === 'join' ? stranger : second.id;
@@ -212,7 +215,7 @@ going('status names who is down and holds a change up, for as many partitions as
     const [found, ...others] = waitsFor;
     assert.deepEqual([found?.node, found?.partitions, others], [awaited, moving, []]);
     assert.ok(found!.downForMs > 15_000 && found!.downForMs < 25_000);
-    const advice = new RegExp(`wait for ${awaited}, down for 2\\d s: .*node remove ${awaited}`);
+    const advice = new RegExp(`${awaited} has been down for 2\\d s, .*node remove ${awaited}`);
     assert.match(status().notes.join(), advice);
     if (change.type === 'join') continue;
     c.world.start(second);
@@ -242,7 +245,7 @@ going(
     const [awaited] = leaver.node!.status().transfers.waitsFor;
     assert.equal(awaited?.node, second.id);
     const seen = () => first.node!.status().notes.join();
-    assert.match(seen(), new RegExp(`${leaver.id} is leaving: .* until ${second.id} is back`));
+    assert.match(seen(), new RegExp(`${leaver.id} is leaving, .* until ${second.id} is back`));
     c.world.crash(leaver);
     c.world.clock.advance(3000);
     assert.match(seen(), new RegExp(`${leaver.id} was leaving and cannot be reached`));

@@ -39,7 +39,7 @@ stories(
     world.clock.advance(5000);
     const findingsWith = (freeBytes, totalBytes) => {
       Object.assign(world.hosts[1].disk.faults, { freeBytes, totalBytes });
-      return verdictOn(world).findings.map((finding) => finding.split(':')[0]);
+      return verdictOn(world).findings.map((finding) => finding.split('. ')[0]);
     };
     assert.deepEqual(findingsWith(0.9 * GiB, GiB), []);
     assert.deepEqual(findingsWith(3 * GiB, 100 * GiB), []);
@@ -49,7 +49,7 @@ stories(
     for (const { disk } of world.hosts) disk.faults.freeBytes = 2 ** 25;
     world.ask(world.hosts[0], putOf(0, 'last'), () => {});
     world.clock.advance(2000);
-    assert.equal(verdictOn(world).headline, '3 of 3 up, n1 accepts no writes, 3 things to look at');
+    assert.equal(verdictOn(world).headline, '3 of 3 up, n1 accepts no writes, 3 issues');
   },
 );
 
@@ -60,7 +60,8 @@ stories('old hints are noted if their node is up', () => {
     world.ask(world.hosts[0], putOf(0, value), () => {});
     world.clock.advance(6000);
   }
-  const isNoted = () => verdictOn(world).findings.some((it) => it.startsWith('n3 has yet to take'));
+  const isNoted = () =>
+    verdictOn(world).findings.some((it) => it.startsWith('n3 is up, but has not'));
   assert.equal(isNoted(), false);
   for (const { clock } of world.hosts) clock.pause(1_800_000);
   world.clock.advance(1_810_000);

@@ -212,7 +212,7 @@ stories('below the free-space floor writes are refused and reads go on [bad inpu
   assert.ok(refused.type === 'failed' && refused.code === 'INSUFFICIENT_STORAGE', codeOf(refused));
   assert.ok(get(1).texts.length > 0);
   const { notes } = world.hosts[0]!.node!.status();
-  assert.match(notes.join(), /n1 is full: it takes no writes until there is room, only nodes with/);
+  assert.match(notes.join(), /n1 is full: n1 rejects writes, and even deletes/);
 });
 
 stories('a node says how long its disk has not answered, until it does', () => {
@@ -222,8 +222,8 @@ stories('a node says how long its disk has not answered, until it does', () => {
   disk.faults.commitMs = [5000, 5000];
   put(1, 'v');
   world.clock.advance(1500);
-  assert.match(notes(), /the disk of n1 has not answered for \d s: writes wait for it/);
-  assert.match(world.hosts[1]!.node!.status().notes.join(), /^n1 has stepped aside: its disk/);
+  assert.match(notes(), /the disk of n1 has not answered for \d s, so writes are waiting/);
+  assert.match(world.hosts[1]!.node!.status().notes.join(), /^n1 has stepped aside, .*: its disk/);
   disk.faults.commitMs = [1, 1];
   world.clock.advance(5000);
   assert.doesNotMatch(notes(), /has not answered/);

@@ -459,7 +459,7 @@ stories('nodes that have all lost their epochs agree on no others without an ope
   assert.equal(read(0).type, 'failed');
   assert.equal(put(0, 'second owner', { onlyIf: 'absent' }).details.outcome, 'refused');
   assert.equal(admin(0, 'strong.status').withoutMajority.length, 8);
-  assert.match(world.hosts[0].node.status().notes.join(), /8 partitions have no majority/);
+  assert.match(world.hosts[0].node.status().notes.join(), /8 partitions are unavailable/);
 
   world.crash(world.hosts[2]);
   const waiting = admin(0, 'strong.recover', { confirmed: true });

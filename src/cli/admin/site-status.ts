@@ -39,7 +39,7 @@ export const gatherSites = async (client: Client, status: Status): Promise<Statu
   const reports = await Promise.all(others.map(({ id }) => linksOf(id)));
   const whole = withSites(status, [status, ...reports.flat()]);
   if (!isForbidden) return whole;
-  const why = `the figures of sites are those of ${status.node} alone: the others need an admin's token, or --every-node`;
+  const why = `the site figures come from ${status.node} only. To include the other nodes, use an admin token or --every-node.`;
   return { ...whole, notes: [...whole.notes, why] };
 };
 

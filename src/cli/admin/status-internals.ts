@@ -43,15 +43,15 @@ const memoryOf = ({ node, memory }: Status): readonly string[] => {
     `peers ${inMiB(uses.peers)}`,
     `clients ${inMiB(uses.clients)} of ${inMiB(clientsBytesMax)}`,
   ].map((part) => `${part} MiB`);
-  const cut = cuts === 0 ? '' : `; ${counted(cuts, 'client')} cut off`;
+  const cut = cuts === 0 ? '' : `; ${counted(cuts, 'client')} disconnected to free memory`;
   return [`memory at ${node}: ${inMiB(residentBytes)}${budget} MiB (${parts.join(', ')})${cut}`];
 };
 
 const PRESSURE_TEXTS = {
-  alone: 'no client sent a request',
-  easy: 'requests met the target',
-  close: 'requests here or at a peer neared the target',
-  pressed: 'requests here or at a peer missed the target',
+  alone: 'there were no recent requests',
+  easy: 'recent requests met the latency target',
+  close: 'recent requests, here or on a peer, came close to the latency target',
+  pressed: 'recent requests, here or on a peer, were slower than the latency target',
 } as const;
 
 /** How much time background work gets, and what for. */
@@ -70,7 +70,7 @@ const backgroundOf = ({ node, admission }: Status): readonly string[] => {
     ]);
   return [
     `latency at ${node} (p99, last minute): ${waits}`,
-    `background work may use ${slices} % of the time (in the last seconds, ${PRESSURE_TEXTS[pressure]})`,
+    `background work may use ${slices} % of the time, because ${PRESSURE_TEXTS[pressure]}`,
     ...(rows.length === 0 ? [] : [tableText(head, rows).trimEnd()]),
   ];
 };
@@ -82,7 +82,7 @@ const reapingOf = ({ reaping }: Status): string => {
   const reason = blockedBy?.replace('it stands in for an owner', 'it holds a copy as a fallback');
   const blocked =
     reason === undefined ? '' : `; blocked for ${Math.round(blockedForMs / 1000)} s: ${reason}`;
-  return `cleanup: ${counted(reaped, 'deleted key')} purged, ${counted(pruned, 'version list')} shortened, ${candidates} waiting${blocked}`;
+  return `cleanup: ${counted(reaped, 'tombstone')} purged, ${counted(pruned, 'version vector')} pruned, ${counted(candidates, 'key')} pending${blocked}`;
 };
 
 const inMs = (ms: number | undefined): string => (ms === undefined ? '-' : `${ms.toFixed(1)} ms`);

@@ -16,11 +16,12 @@ export const whyNoneToSpare = (status: Status): string | undefined => {
     (node) => node.site === site && node.state !== 'leaving',
   ).length;
   const copies = Math.min(n, members);
-  if (copies === 1) return members === 1 ? 'there is only one' : 'each key has only one copy';
+  if (copies === 1)
+    return members === 1 ? 'there is only one node' : 'each key has only one replica';
   if (strong.some((prefix) => prefix.site === site) && majorityOf(copies) === copies) {
     return 'strong keys need both of their 2 acceptors';
   }
-  if (r >= copies) return `reads need all ${copies} copies of a key (R = ${r})`;
+  if (r >= copies) return `reads need all ${copies} replicas of a key (R = ${r})`;
   return Math.min(w, copies) >= members ? `writes need all ${members} nodes (W = ${w})` : undefined;
 };
 

@@ -158,12 +158,12 @@ const notesOn = (found: Verdict): string[] => {
     `${nodes.join(', ')} may be behind${site === undefined ? '' : ', with the whole site'}`;
   return [
     votesUnknown.length > 0 &&
-      `the votes of ${votesUnknown.join(', ')} on strong keys were not checked: their release does not report them`,
+      `the votes of ${votesUnknown.join(', ')} on strong keys were not checked, because their release does not report votes`,
     catchUpUnknown.length > 0 &&
-      `${mayBeBehind(catchUpUnknown)}: 0.2.0 and earlier do not report that`,
-    fullDisks.length > 0 && `${mayBeBehind(fullDisks)}: a full disk cannot catch up`,
+      `${mayBeBehind(catchUpUnknown)}. Releases up to 0.2.0 do not report whether they have caught up.`,
+    fullDisks.length > 0 && `${mayBeBehind(fullDisks)}. A node with a full disk cannot catch up.`,
     notCompared.length > 0 &&
-      `${notCompared.join(', ')} did not compare with other sites, whose writes may be missing: that needs an admin's token, and nodes of 0.4.0 or later`,
+      `${notCompared.join(', ')} did not compare data with the other sites, and may lack their writes. The comparison needs an admin token, and release 0.4.0 or later.`,
   ].filter((note) => note !== false);
 };
 

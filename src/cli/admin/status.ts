@@ -8,6 +8,7 @@ import { cutLinkNotes, seenByAll } from '../../inspector/data/cut-links.ts';
 import type { NodeSeenByAll } from '../../inspector/data/cut-links.ts';
 import type { Verdict } from '../../inspector/data/records.ts';
 import { NOT_ASKED, verdictOf } from '../../inspector/data/verdict.ts';
+import { joinNotes } from '../../node/runtime/telemetry/notes.ts';
 import { answered, askEveryNode, showing, shows, statusOf } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { gatherSites, hasSites, siteTables, withSites } from './site-status.ts';
@@ -68,7 +69,8 @@ const notedByAll = async (client: Client, flags: OperatorFlags): Promise<Judged>
   const found = [...silent, ...versionNotes(ours)];
   const notes = [...cutLinkNotes(ours), ...noted, ...found];
   const verdict = verdictOf(status, ours, found);
-  const combined = { ...status, nodes: seenByAll(status, ours), notes, verdict };
+  const notesByCode = joinNotes([status, ...ours].map((each) => each.notesByCode ?? {}));
+  const combined = { ...status, nodes: seenByAll(status, ours), notes, notesByCode, verdict };
   return hasSites(status) ? withSites(combined, ours) : combined;
 };
 
@@ -131,7 +133,7 @@ export const tableOf = (status: Judged, detail: Detail = 'all'): string => {
 
 const caveatOf = ({ node, nodes }: Status): string => {
   const wereAllAsked = nodes.every((each) => each.id === node || 'notHealthyFor' in each);
-  return wereAllAsked ? '' : `, as far as ${node} knows`;
+  return wereAllAsked ? '' : ` (as seen by ${node})`;
 };
 
 const summaryOf = ({ nodes }: Status): string => {
@@ -166,7 +168,7 @@ const hintsOf = ({ node, nodes }: Status): readonly string[] => {
   const total = nodes.find(({ id }) => id === node)?.hints ?? 0;
   if (total === 0) return [];
   return [
-    `hints: ${node} keeps ${counted(total, 'write')} to deliver; HINTS shows for which nodes`,
+    `hints: ${node} holds ${counted(total, 'write')} that other nodes missed (see the HINTS column)`,
   ];
 };
 
@@ -174,4 +176,6 @@ const hintsOf = ({ node, nodes }: Status): readonly string[] => {
 const watchesOf = ({ node, watches }: Partial<Status>): readonly string[] =>
   watches === undefined || watches.open + watches.lost === 0
     ? []
-    : [`watches at ${node}: ${watches.open} open; ${watches.lost} had to start over`];
+    : [
+        `watches at ${node}: ${watches.open} open, ${watches.lost} interrupted since the node started`,
+      ];

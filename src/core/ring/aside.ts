@@ -109,12 +109,12 @@ export const prevails = (node: NodeId, aside: Aside, other: NodeId, others: Asid
 
 /** The cause with its figures, as a clause. */
 export const asideText = ({ cause, delayMs, peersMs, cutFrom }: Aside): string => {
-  const peers = `and its peers' at most ${peersMs} ms`;
+  const peers = `against at most ${peersMs} ms on its peers`;
   return {
-    process: `its process stood still for ${delayMs} ms on average, ${peers}`,
+    process: `its process was paused for ${delayMs} ms on average, ${peers}`,
     disk: `its disk took ${delayMs} ms for a commit, ${peers}`,
     network: `its round trips took ${delayMs} ms, ${peers}`,
-    link: `its link to ${cutFrom} has broken`,
-    operator: 'an operator ordered it',
+    link: `its link to ${cutFrom} is broken`,
+    operator: 'an operator requested this',
   }[cause];
 };

@@ -1,5 +1,6 @@
 /** Compares what the nodes think of each other: only its two ends know that a link is cut. */
 import type { NodeStatus, Status } from '../../node/runtime/telemetry/status.ts';
+import { notesCoded } from './note-codes.ts';
 
 export type NodeSeenByAll = NodeStatus & {
   /** The nodes that answered, and do not find this one healthy. */
@@ -16,18 +17,16 @@ export const seenByAll = (status: Status, views: readonly Status[]): readonly No
     return { ...node, health: isDisputed ? 'suspect' : node.health, notHealthyFor };
   });
 
-/** Nodes of every release report a failed proof of the secret only in a note with these words. */
-const UNPROVED = ' refuse each other: ';
-
-export const isAboutCredentials = (note: string): boolean =>
-  note.includes(UNPROVED) || /^(TLS refuses|the certificate of) /.test(note);
+/** The notes of `view` that say that the node at `address` and it do not share the secret. */
+export const refusalNotes = (view: Status, address: string): readonly string[] =>
+  notesCoded(view, 'peer-refused').filter((note) => note.startsWith(`${address} `));
 
 const refusalAt = (view: Status | undefined, peer: string): 'TLS' | 'secret' | undefined => {
   if (view?.tlsRefusals?.some(({ node }) => node === peer)) return 'TLS';
-  const isOfPeer = (note: string): boolean =>
-    note.includes(UNPROVED) &&
-    view!.nodes.some(({ id, address }) => id === peer && note.startsWith(`${address} and `));
-  return view?.notes.some(isOfPeer) ? 'secret' : undefined;
+  // This runs for every pair of nodes, and most have no such note.
+  if (view === undefined || notesCoded(view, 'peer-refused').length === 0) return undefined;
+  const address = view.nodes.find(({ id }) => id === peer)?.address;
+  return address !== undefined && refusalNotes(view, address).length > 0 ? 'secret' : undefined;
 };
 
 /** Returns which credentials keep two nodes from linking, if any do. */
@@ -69,7 +68,8 @@ export const cutLinkNotes = (views: readonly Status[]): readonly string[] => {
   const notes = cut
     .slice(0, LINK_NOTES_MAX)
     .map(
-      (pair) => `the link between ${pair} is down, though both run: check the network between them`,
+      (pair) =>
+        `the link between ${pair} is down, although both are running. Check the network between them.`,
     );
   const more = cut.length - notes.length;
   return more === 0 ? notes : [...notes, `${more} more links are down`];

@@ -41,13 +41,13 @@ export const siteNotes = (
     .filter(({ up }) => up === 0)
     .map(
       ({ name }) =>
-        `${status.node} reaches no node of the site ${name}: writes follow when it is back; until then reaping waits, and scope 'all' fails`,
+        `${status.node} reaches no node of the site ${name}. Until that site is back, its writes are delayed, tombstones are not purged, and requests with scope 'all' fail. Check its nodes and the network.`,
     );
   const behind = replication
     .filter(isFarBehind)
     .map(
       ({ from, to, behindMs }) =>
-        `the site ${to} is up to ${ageText(behindMs)} behind ${from}: if ${from} is destroyed, its writes of that time may be lost`,
+        `the site ${to} is up to ${ageText(behindMs)} behind ${from}. If ${from} is destroyed, the writes of that period may be lost. Check the link between the sites.`,
     );
   return [...unreached, ...behind];
 };

@@ -1,7 +1,8 @@
 /** Judges whether the cluster needs attention, for both `coterie status` and the inspector. */
 import { counted } from '../../core/base/counted.ts';
-import type { NodeStatus, Status } from '../../node/runtime/telemetry/status.ts';
-import { cutLinkNotes, isAboutCredentials, refusalBetween } from './cut-links.ts';
+import type { NodeStatus, NoteCode, Status } from '../../node/runtime/telemetry/status.ts';
+import { cutLinkNotes, refusalBetween, refusalNotes } from './cut-links.ts';
+import { notesCoded } from './note-codes.ts';
 import type { Verdict } from './records.ts';
 import { siteFigures, siteNotes } from './site-figures.ts';
 
@@ -25,30 +26,33 @@ export const verdictOf = (
   const lost = members.filter(({ health }) => health !== 'healthy');
   const refused = lost.filter(({ id }) => refusalBetween(status.node, id, views) === 'secret');
   const notes = [...views.flatMap((view) => notesBesides(refused, view)), ...found];
+  const coded = (...codes: readonly NoteCode[]): readonly string[] =>
+    views.flatMap((view) => notesCoded(view, ...codes)).filter((note) => notes.includes(note));
   const all = [
     ...refused.map(
       ({ id }) =>
-        `${id} runs, but ${id} and ${status.node} refuse each other: give all nodes the same cluster secret, and certificates of one CA`,
+        `${id} is running, but ${id} and ${status.node} refuse each other: authentication failed. Give all nodes the same cluster secret, and certificates from the same CA.`,
     ),
-    ...notes.filter(isAboutCredentials),
+    ...coded('certificate-invalid', 'tls-refused', 'peer-refused'),
     ...lost.flatMap(
       (node) =>
         notes.find((note) => note.startsWith(node.id + NOT_ASKED)) ?? lossOf(node, status, views),
     ),
     ...cutLinkNotes(views),
-    ...notes.filter(isAboutFullDisk),
+    ...coded('disk-full'),
     ...siteFindings(status, views),
     ...notes,
   ];
-  const reaping = all.find(isAboutReaping);
-  const findings = [...new Set(all)].filter((each) => !isAboutReaping(each) || each === reaping);
+  // Each node words this note with its own figures.
+  const [first, ...repeats] = coded('purging-blocked');
+  const findings = [...new Set(all)].filter((each) => each === first || !repeats.includes(each));
   const acceptsWrites = hasWriteQuorum(status, views);
   const headline = [
     `${members.length - lost.length} of ${members.length} up`,
     ...(refused.length > 0 || status.shutOut ? ['credentials do not match'] : []),
     ...(acceptsWrites ? [] : [`${status.node} accepts no writes`]),
-    ...(status.aside ?? []).map(({ node, cause }) => `${node} is aside (${cause})`),
-    findings.length === 0 ? 'nothing to do' : `${counted(findings.length, 'thing')} to look at`,
+    ...(status.aside ?? []).map(({ node }) => `${node} has stepped aside`),
+    findings.length === 0 ? 'nothing to do' : counted(findings.length, 'issue'),
   ].join(', ');
   return { headline, findings, acceptsWrites };
 };
@@ -67,23 +71,22 @@ const bestConnected = (views: readonly Status[]): Status => {
 };
 
 /** Leaves out the notes that only repeat that these nodes are refused, or that follow from it. */
-const notesBesides = (
-  refused: readonly NodeStatus[],
-  { node, notes }: Status,
-): readonly string[] =>
-  refused.some(({ id }) => id === node)
-    ? notes.filter((note) => /^the (certificate|disk) of /.test(note))
-    : notes.filter((note) => !refused.some(({ address }) => note.startsWith(`${address} and `)));
+const notesBesides = (refused: readonly NodeStatus[], view: Status): readonly string[] => {
+  if (refused.some(({ id }) => id === view.node))
+    return notesCoded(view, 'certificate-invalid', 'disk-full', 'disk-low', 'disk-slow');
+  const repeats = refused.flatMap(({ address }) => refusalNotes(view, address));
+  return view.notes.filter((note) => !repeats.includes(note));
+};
 
 /** It is empty if a finding about credentials or a link explains the loss. */
 const lossOf = ({ id, health }: NodeStatus, status: Status, views: readonly Status[]): string[] => {
   if (status.shutOut || refusalBetween(status.node, id, views) !== undefined) return [];
   if (health !== 'down')
     return [
-      `${id} has stopped answering ${status.node}: check its process, its load and the network`,
+      `${id} has stopped answering ${status.node}. Check its process, its load and the network.`,
     ];
   if (views.some(({ node }) => node === id)) return [];
-  return [`${id} is down for ${status.node}: start it, or check the network between them`];
+  return [`${id} is down or unreachable from ${status.node}. Start it, or check the network.`];
 };
 
 const siteFindings = (status: Status, views: readonly Status[]): readonly string[] => {
@@ -92,11 +95,6 @@ const siteFindings = (status: Status, views: readonly Status[]): readonly string
   const linked = views.filter(({ siteLinks }) => siteLinks !== undefined);
   return siteNotes(status, siteFigures(status, linked));
 };
-
-const isAboutFullDisk = (note: string): boolean => /^the [a-z ]+ of \S+ is full: /.test(note);
-
-/** Each node words this note with its own figures. */
-const isAboutReaping = (finding: string): boolean => finding.startsWith('reaping waits');
 
 /** Any reachable node of the site with free disk space counts towards the default W. */
 const hasWriteQuorum = (status: Status, views: readonly Status[]): boolean => {

@@ -25,12 +25,12 @@ const safeStatuses = (options) => {
 safety('none can be spared where some request needs every copy', () => {
   const config = { defaultR: 1 };
   for (const [options, why] of [
-    [{ nodes: 2, n: 1 }, 'each key has only one copy'],
-    [{ nodes: 3, n: 2 }, 'reads need all 2 copies of a key (R = 2)'],
+    [{ nodes: 2, n: 1 }, 'each key has only one replica'],
+    [{ nodes: 3, n: 2 }, 'reads need all 2 replicas of a key (R = 2)'],
     [{ nodes: 2, config }, 'writes need all 2 nodes (W = 2)'],
     [{ nodes: 3, n: 2, config, strong }, 'strong keys need both of their 2 acceptors'],
     [{ nodes: 3, n: 2, config }, undefined],
-    [{ nodes: 3, sites: ['eu', 'us', 'us'] }, 'there is only one'],
+    [{ nodes: 3, sites: ['eu', 'us', 'us'] }, 'there is only one node'],
   ]) {
     assert.equal(whyNoneToSpare(statusesIn(clusterOf({ seed: 1, ...options }).world)[0]), why);
   }

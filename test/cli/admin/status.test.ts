@@ -35,24 +35,24 @@ const firstLineOf = (status) => tableOf(status).split('\n')[0];
 
 statuses('begins with a verdict, which says if only one node was asked', () => {
   const view = viewOf('n1', () => false);
-  assert.equal(firstLineOf(view), '300 of 300 up, nothing to do, as far as n1 knows');
+  assert.equal(firstLineOf(view), '300 of 300 up, nothing to do (as seen by n1)');
   const troubled = viewOf('n1', (id) => id === 'n7' || id === 'n8');
   troubled.nodes[7].state = 'removed';
   const ofAll = { ...troubled, nodes: seenByAll(troubled, [view]), notes: ['a disk is full'] };
-  assert.equal(firstLineOf(ofAll), '298 of 299 up, 2 things to look at');
+  assert.equal(firstLineOf(ofAll), '298 of 299 up, 2 issues');
 });
 
 statuses('counts a node once, though it is down and could not be asked', () => {
   const view = viewOf('n1', (id) => id === 'n7');
   const notes = ['n7', 'n70'].map((id) => `${id} could not be asked: UNREACHABLE`);
   const ofAll = { ...view, nodes: seenByAll(view, [view]), notes };
-  assert.equal(firstLineOf(ofAll), '299 of 300 up, 2 things to look at');
+  assert.equal(firstLineOf(ofAll), '299 of 300 up, 2 issues');
 });
 
 statuses('does not call requests fast below the figures of a slow minute', () => {
   const admission = { tasks: [], pressure: 'easy', slices: 9, writeP99Ms: 272, thresholdMs: 50 };
   const text = tableOf({ ...viewOf('n1', () => false), admission });
-  assert.match(text, /last minute.* 272.0 ms.*\n.*in the last seconds, requests met the target/);
+  assert.match(text, /last minute.* 272.0 ms.*\n.*recent requests met the latency target/);
 });
 
 statuses('shows internals to a terminal only when they matter', () => {
@@ -109,7 +109,7 @@ statuses('of two sites has the greatest lag and the sum of bytes, and notes a lo
   const views = IDS.map((node) => siteViewOf(node, lags[node] ?? 2000));
   const text = tableOf(withSites(views[0], views));
   assert.match(text, /^eu +us +10 min +150 KiB\nus +eu +9 s +150 KiB$/m);
-  assert.deepEqual(text.match(/^note: [^:]*/gm), ['note: the site us is up to 10 min behind eu']);
+  assert.deepEqual(text.match(/^note: [^.]*/gm), ['note: the site us is up to 10 min behind eu']);
   views[9] = siteViewOf('n10', undefined);
   assert.match(tableOf(withSites(views[0], views)), /^us +eu +unknown: not compared yet/m);
 });

@@ -28,7 +28,7 @@ const report = (node, { down = '', siteOf = (id) => id[0], ...fields } = {}) => 
 const inOneSite = (node, fields) => report(node, { siteOf: () => 'a', ...fields });
 const said = (...reports) => {
   const { headline, findings } = verdictOf(reports[0], reports);
-  return [headline, ...findings.map((finding) => finding.split(': ')[0])];
+  return [headline, ...findings.map((finding) => finding.split(/[:.] /)[0])];
 };
 const refusal = (node, peer) => `ws://${peer} and ${node} refuse each other: give all nodes`;
 
@@ -38,7 +38,7 @@ verdicts('a healthy cluster needs nothing', () => {
 
 verdicts('a node that is down is one finding, however many miss it', () => {
   const reports = ['a1', 'a2'].map((id) => inOneSite(id, { down: 'b1' }));
-  assert.deepEqual(said(...reports), ['2 of 3 up, 1 thing to look at', 'b1 is down for a1']);
+  assert.deepEqual(said(...reports), ['2 of 3 up, 1 issue', 'b1 is down or unreachable from a1']);
 });
 
 verdicts('what only other nodes know is told too, each thing once', () => {
@@ -46,8 +46,8 @@ verdicts('what only other nodes know is told too, each thing once', () => {
   const a2 = report('a2', { notes });
   const b1 = report('b1', { down: 'a2', notes, siteLinks: [{ site: 'a', behindMs: 600_000 }] });
   assert.deepEqual(said(report('a1'), a2, b1), [
-    '3 of 3 up, 3 things to look at',
-    'the link between a2 and b1 is down, though both run',
+    '3 of 3 up, 3 issues',
+    'the link between a2 and b1 is down, although both are running',
     'the site b is up to 10 min behind a',
     ...notes,
   ]);
@@ -65,13 +65,13 @@ verdicts('a wrong secret is one finding and comes first, whichever nodes are ask
   const b1 = inOneSite('b1', { down: 'a1 a2', shutOut: true, notes: [refusal('b1', 'seed')] });
   for (const reports of [[a1], [a1, a2], [a1, a2, b1], [b1, a1, a2]]) {
     assert.deepEqual(said(...reports), [
-      '2 of 3 up, credentials do not match, 2 things to look at',
-      'b1 runs, but b1 and a1 refuse each other',
+      '2 of 3 up, credentials do not match, 2 issues',
+      'b1 is running, but b1 and a1 refuse each other',
       'reaping waits',
     ]);
   }
   assert.deepEqual(said(b1), [
-    '1 of 3 up, credentials do not match, b1 accepts no writes, 1 thing to look at',
+    '1 of 3 up, credentials do not match, b1 accepts no writes, 1 issue',
     'ws://seed and b1 refuse each other',
   ]);
 });
@@ -93,11 +93,17 @@ verdicts('full disks come before the warnings of other nodes', () => {
     inOneSite(id, { diskFull: true, notes: [`the ${limit} of ${id} is full: it takes no writes`] });
   const a1 = inOneSite('a1', { notes: ['a1 was overloaded'] });
   assert.deepEqual(said(a1, full('a2', 'disk'), full('b1', 'address space')), [
-    '3 of 3 up, a1 accepts no writes, 3 things to look at',
+    '3 of 3 up, a1 accepts no writes, 3 issues',
     'the disk of a2 is full',
     'the address space of b1 is full',
     'a1 was overloaded',
   ]);
+});
+
+verdicts('a note is found by its code, whatever its text', () => {
+  const notesByCode = { overloaded: ['busy'], 'disk-full': ['no space'] };
+  const a1 = inOneSite('a1', { notes: ['busy', 'no space'], notesByCode });
+  assert.deepEqual(said(a1).slice(1), ['no space', 'busy']);
 });
 
 verdicts.run();

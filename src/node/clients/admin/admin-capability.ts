@@ -15,6 +15,7 @@ import { gauge } from '../../runtime/telemetry/metric-kinds.ts';
 import { AdminRelay } from './admin-relay.ts';
 import { operatorCommands } from './operator-commands.ts';
 import type { OperatorParts } from './operator-commands.ts';
+import type { Notes } from '../../runtime/telemetry/notes.ts';
 
 type Dependencies = Omit<OperatorParts, 'settings' | 'requestsOn'> &
   Pick<
@@ -23,7 +24,7 @@ type Dependencies = Omit<OperatorParts, 'settings' | 'requestsOn'> &
   > & {
     readonly peers: Peers;
     readonly prefixDefaults: PrefixDefaults;
-    readonly securityNotes?: (() => readonly (string | false)[]) | undefined;
+    readonly securityNotes?: (() => Notes) | undefined;
     readonly watch?: Watch | undefined;
     readonly logLevels?: LogLevels | undefined;
     readonly logLevelsChanged: () => void;
@@ -77,7 +78,7 @@ export const admin = (dependencies: Dependencies): Capability => {
     },
     on: { peerLost: (node) => relay.lost(node) },
     status: () => ({ version: VERSION, incidents: incidents.counts }),
-    notes: () => [...incidents.notes(self), ...(dependencies.securityNotes?.() ?? [])],
+    notes: () => ({ ...incidents.notes(self), ...dependencies.securityNotes?.() }),
     metrics: () => [BUILD_INFO, ...incidentMetrics(incidents.counts)],
   };
 };

@@ -30,7 +30,7 @@ const obstaclesAt = (status: Status): readonly string[] => {
   return [
     state !== 'serving' && `${node} is ${state}`,
     refused(node),
-    ...down.map(({ id }) => refused(id) || `${id} is down for some nodes`),
+    ...down.map(({ id }) => refused(id) || `${id} is down or unreachable`),
     incomplete > 0 && `${node} is rebuilding ${counted(incomplete, 'partition')}`,
     missing > 0 && `${node} has no vote on the strong keys of ${counted(missing, 'partition')}`,
     transfers.moving + transfers.departing + moving > 0 && 'partitions are moving',

@@ -15,6 +15,8 @@ import type { ClusterFeatures } from './cluster-features.ts';
 import type { ClusterMap } from './cluster-map.ts';
 import { joinCommand } from './join-command.ts';
 import type { Place } from './join-command.ts';
+import { counted } from '../../../core/base/counted.ts';
+import type { Notes } from '../../runtime/telemetry/notes.ts';
 
 type Sources = Pick<NodeBasics, 'self' | 'shownState'> & {
   readonly map: ClusterMap;
@@ -78,34 +80,42 @@ export const unmetFounders = ({
   return nodes.flatMap(({ id, address }) => (address === '' && awaited.has(id) ? id : []));
 };
 
-export const membershipNotes = (sources: Sources): readonly (string | false)[] => {
+export const membershipNotes = (sources: Sources): Notes => {
   const { self, map, ring, features, place } = sources;
-  const { members, retired, n } = ring.inForce;
+  const { members, retired, n, site } = ring.inForce;
   const isWaiting = !members.some(({ id }) => id === self) && !retired.includes(self);
   const home = ring.siteNameOf(self);
-  return [
-    map.twinAddress !== undefined &&
-      `another node runs as ${self}, at ${map.twinAddress}: stop the newer one, and start it on an empty directory under another --id`,
-    ...features.report().pending.map(({ feature, behind }) => pendingText(feature, behind)),
-    home !== undefined &&
+  return {
+    'duplicate-id':
+      map.twinAddress !== undefined &&
+      `another node runs as ${self}, at ${map.twinAddress}. Stop the newer one, and start it with another --id on an empty directory.`,
+    'features-pending': features
+      .report()
+      .pending.map(({ feature, behind }) => pendingText(feature, behind)),
+    'site-mismatch':
+      home !== undefined &&
       home !== (place?.site ?? home) &&
-      `${self} was started with --site ${place?.site}, but is a member of the site ${home}: leave --site out, or it will not start again`,
-    ring.isSiteGone &&
+      `${self} was started with --site ${place?.site}, but is a member of the site ${home}. Remove --site, or the next start of ${self} will fail.`,
+    'site-removed':
+      ring.isSiteGone &&
       !ring.hasLeft(self) &&
-      `the site ${home} is no longer in the cluster: ${self} refuses clients, and hands what it holds to ${ring.inForce.site.name}`,
-    ring.isSiteUnfilled &&
-      `the site ${ring.inForce.site.name} refuses clients until it has a copy of every partition: \`coterie transfers\` tells how far it is`,
-    members.length < n &&
-      `replicas of each key: ${members.length} of ${n}; nodes: ${members.length}`,
-    ...map.mayReturn().map((node) => node !== self && returnNote(node)),
-    isWaiting &&
-      `${self} is no member yet: let it in with \`${joinCommand(self, place)}\` or \`node replace\``,
-  ];
+      `the site ${home} is no longer in the cluster. ${self} refuses clients, and is handing its data over to the site ${site.name}. Keep it running.`,
+    'site-filling':
+      ring.isSiteUnfilled &&
+      `the site ${site.name} refuses clients until it has a replica of every partition. \`coterie transfers\` shows the progress.`,
+    'too-few-nodes':
+      members.length < n &&
+      `the ${ring.sites().length > 1 ? `site ${site.name}` : 'cluster'} has only ${counted(members.length, 'node')}, so each key has ${counted(members.length, 'replica')} instead of ${n}. Add nodes for redundancy.`,
+    'removed-may-return': map.mayReturn().map((node) => node !== self && returnNote(node)),
+    'not-a-member':
+      isWaiting &&
+      `${self} is not a member of the cluster yet. To add it, run \`${joinCommand(self, place)}\`. If it replaces a dead node, use \`coterie node replace\`.`,
+  };
 };
 
 const returnNote = (node: NodeId): string =>
-  `no deleted key is purged while the removed node ${node} may still return: if its data is lost ` +
-  `for good, run \`coterie node remove ${node} --gone\``;
+  `deleted keys are not purged, because the removed node ${node} may still return. If its data is ` +
+  `lost for good, run \`coterie node remove ${node} --gone\`.`;
 
 export const membershipMetrics = ({
   self,

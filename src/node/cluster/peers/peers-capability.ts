@@ -57,13 +57,16 @@ export const peerLinks = ({
       shutOut: peers.isShutOut,
       tlsRefusals: tlsRefusals(),
     }),
-    notes: () => [
-      peers.outdated !== undefined && `the others refuse ${self}: ${peers.outdated}`,
-      clockNote(self, clocks.aheadMs),
-      certificateNote(self, certificateFault?.()),
-      ...tlsRefusals().map((refusal) => tlsNote(self, refusal)),
-      ...peers.routes.map((route) => routeNote(self, route)),
-    ],
+    notes: () => ({
+      'release-too-old':
+        peers.outdated !== undefined &&
+        `the other nodes refuse ${self}: ${peers.outdated}. Upgrade ${self}.`,
+      'clock-skew': clockNote(self, clocks.aheadMs),
+      'certificate-invalid': certificateNote(self, certificateFault?.()),
+      'tls-refused': tlsRefusals().map((refusal) => tlsNote(self, refusal)),
+      'peer-refused': peers.routes.map((route) => refusalNote(self, route)),
+      'other-cluster': peers.routes.map((route) => otherClusterNote(self, route)),
+    }),
     metrics: () => {
       // The answers arrive in time for the next scrape.
       for (const peer of peers.linked) peers.send(peer, clocks.question());
@@ -93,15 +96,15 @@ export const peerLinks = ({
 
 const certificateNote = (self: NodeId, fault: string | undefined): string | false =>
   fault !== undefined &&
-  `the certificate of ${self} is invalid: ${fault}; unless a proxy in front of ${self} shows ` +
-    'another, give it a new one and reload it with `kill -HUP`';
+  `the certificate of ${self} is invalid: ${fault}. Replace it, and reload ${self} with ` +
+    `\`kill -HUP\`. Ignore this if a proxy in front of ${self} presents another certificate.`;
 
 const tlsNote = (self: NodeId, { address, node, reason }: TlsRefusal): string => {
   if (node === self) return `TLS refuses connections to ${self} at ${address} (${reason})`;
   return (
-    `TLS refuses the link from ${self} to ${node ?? 'the seed'} at ${address} (${reason}): that ` +
-    `node needs a valid certificate for this address, from an authority that ${self} trusts ` +
-    '(NODE_EXTRA_CA_CERTS or --tls-ca)'
+    `TLS refuses the link from ${self} to ${node ?? 'the seed'} at ${address} (${reason}). Give ` +
+    `that node a valid certificate for this address, from an authority that ${self} trusts ` +
+    '(NODE_EXTRA_CA_CERTS or --tls-ca).'
   );
 };
 
@@ -109,19 +112,21 @@ const clockNote = (self: NodeId, aheadMs: number): string | false => {
   const way = aheadMs > 0 ? 'ahead of' : 'behind';
   return (
     aheadMs !== 0 &&
-    `the clock of ${self} is ${ageText(Math.abs(aheadMs))} ${way} most others: set it`
+    `the clock of ${self} is ${ageText(Math.abs(aheadMs))} ${way} most others. Fix the time synchronisation on its machine.`
   );
 };
 
-/** Says who answers at an address where a node of this cluster should be. */
-const routeNote = (self: NodeId, { address, otherCluster, isUnproved }: Route): string | false => {
-  if (isUnproved) {
-    const advice = 'give all nodes the same cluster secret, and certificates of one CA';
-    return `${address} and ${self} refuse each other: ${advice}`;
-  }
-  if (otherCluster === undefined) return false;
-  const advice =
-    'if that was founded by mistake, back it up, restore it here, and start its nodes on empty ' +
-    'directories without --bootstrap';
-  return `${address} is in another cluster, ${otherCluster}: ${advice}`;
-};
+const refusalNote = (self: NodeId, { address, isUnproved }: Route): string | false =>
+  isUnproved &&
+  `${address} and ${self} refuse each other: authentication failed. Give all nodes the same ` +
+    'cluster secret, and certificates from the same CA.';
+
+const otherClusterNote = (
+  self: NodeId,
+  { address, otherCluster, isUnproved }: Route,
+): string | false =>
+  !isUnproved &&
+  otherCluster !== undefined &&
+  `${address} is in another cluster, ${otherCluster}. Check the --seed, --bootstrap and --cluster ` +
+    `of that node and of ${self}. If one was founded by mistake, see "A cluster bootstrapped ` +
+    'twice" in the manual.';

@@ -36,8 +36,8 @@ export class OldKeys {
     return [...this.#keys].map(
       ([key, { writers }]) =>
         `the key ${this.#dependencies.shownKey(key) ?? 'that the log names (record.old)'} has ` +
-        `${writers} writers, which slow every command on it: move its content to a new name, ` +
-        'or use a strong counter; DEL removes no writers',
+        `${writers} writers, which slow every command on it. Move its content to a new key, ` +
+        'or use a strong counter. DEL does not remove the writers.',
     );
   }
 

@@ -59,7 +59,7 @@ export const operating = (dependencies: Dependencies): Capability => {
       peerHeard: open.review,
       handOverAsked: (peer, done) => open.afterHandOver(peer, done),
     },
-    notes: () => operations.rounds.oldKeys.notes(),
+    notes: () => ({ 'many-writers': operations.rounds.oldKeys.notes() }),
     metrics: () => [
       one(
         'coterie_sliced_work_waiting',

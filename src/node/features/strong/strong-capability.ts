@@ -8,6 +8,7 @@ import { LOST_DISKS_ADVICE } from './proposer.ts';
 import { prefixReports, strongCommands } from './strong-commands.ts';
 import { strongParts } from './strong-parts.ts';
 import type { StrongDependencies } from './strong-parts.ts';
+import { counted } from '../../../core/base/counted.ts';
 
 export const strongKeysCapability = (dependencies: StrongDependencies): Capability => {
   const { admission, config, nursery, state, strongKeys, tell } = dependencies;
@@ -129,13 +130,17 @@ export const strongKeysCapability = (dependencies: StrongDependencies): Capabili
     notes: () => {
       const [{ obstacle }, shardsDown] = [firstEpochs, unavailable()];
       const missing = shards.withoutVote.length;
-      return [
-        obstacle !== undefined && `strong keys have no acceptors yet: ${obstacle}`,
-        missing > 0 &&
-          `${dependencies.self} has no vote on the strong keys of ${missing} partitions: stop no other node until \`coterie status --wait\` ends`,
-        shardsDown > 0 &&
-          `the strong keys of ${shardsDown} partitions have no majority in reach: see \`coterie strong\``,
-      ];
+      return {
+        'strong-no-acceptors':
+          obstacle !== undefined &&
+          `strong keys are unavailable, because they have no acceptors yet (${obstacle}). Start all nodes, and keep them running.`,
+        'strong-no-vote':
+          missing > 0 &&
+          `${dependencies.self} has no vote on the strong keys of ${counted(missing, 'partition')} yet. Do not stop another node until \`coterie status --wait\` returns.`,
+        'strong-no-majority':
+          shardsDown > 0 &&
+          `the strong keys of ${counted(shardsDown, 'partition')} are unavailable, because no majority of their replicas can vote. \`coterie strong\` names the missing nodes.`,
+      };
     },
     metrics: () => {
       const { rounds, failed, commands } = requests.proposer.counts;

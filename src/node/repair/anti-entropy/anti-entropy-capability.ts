@@ -112,7 +112,7 @@ export const antiEntropy = (dependencies: Dependencies): Capability => {
     },
     commands: repairCommands({ ...dependencies, exchanges, catchUpExchanger }),
     status: () => ({ repair: exchanges.reports(), behind: behind(), diskFull: catchUp.isDiskFull }),
-    notes: () => behindNotes(behind()),
+    notes: () => ({ 'node-behind': behindNotes(behind()) }),
     metrics: () => [...metricsOf(exchanges.reports()), behindMetric(self, behind())],
   };
 };

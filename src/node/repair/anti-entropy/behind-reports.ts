@@ -48,7 +48,10 @@ export const behindReports = (
 export const behindNotes = (reports: readonly BehindReport[]): readonly string[] =>
   reports
     .filter(({ hasMissedWrites, forMs }) => hasMissedWrites || forMs >= NOTED_AFTER_MS)
-    .map(({ node }) => `${node} is behind: stop no other node until it has caught up`);
+    .map(
+      ({ node }) =>
+        `${node} is behind its replicas. Do not stop another node until ${node} has caught up.`,
+    );
 
 export const behindMetric = (self: NodeId, reports: readonly BehindReport[]): Metric => {
   const ages = new Map([[self, 0], ...reports.map(({ node, forMs }) => [node, forMs] as const)]);

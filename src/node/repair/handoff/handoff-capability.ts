@@ -31,15 +31,16 @@ export const handoff = (dependencies: Dependencies): Capability => {
       if (stopping !== 'hand-over') return done();
       handHintsOver({ clock, store, ring, hurry, isAwaited: () => state() === 'draining' }, done);
     },
-    notes: () =>
-      store.hints
+    notes: () => ({
+      'hints-old': store.hints
         .gauges(clocks.nowMs())
         .map(
           ({ target, oldestMs }) =>
             oldestMs > OLD_HINT_MS &&
             ring.healthOf(target) === 'healthy' &&
-            `${target} has yet to take writes that are over ${ageText(OLD_HINT_MS)} old: check its disk`,
+            `${target} is up, but has not accepted its hinted writes for over ${ageText(OLD_HINT_MS)}. Check its disk.`,
         ),
+    }),
     metrics: () => {
       const hints = store.hints.gauges(clocks.nowMs());
       return [

@@ -67,20 +67,20 @@ export class DeadKeys {
     const report = this.report();
     if (this.#reason === RESTARTS && report !== undefined && report.count > 0) {
       return (
-        `${RESTARTS}, and ${self} holds ${counted(report.count, 'deleted or expired key')}: ` +
-        `let all nodes run for well over ${Math.ceil(restMs / 60_000)} min without a restart`
+        `${RESTARTS}, and ${self} holds ${counted(report.count, 'deleted or expired key')}. ` +
+        `Let all nodes run for well over ${Math.ceil(restMs / 60_000)} min without a restart.`
       );
     }
     if (report === undefined || report.perHour <= 0) return false;
     const [returning] = map.mayReturn();
     const remedy =
       returning === undefined
-        ? 'bring every node back, or remove one that is lost for good with --gone'
-        : `keep room on the disks, or run \`coterie node remove ${returning} --gone\``;
+        ? 'Start every node that is down. If one is lost for good, remove it with --gone.'
+        : `Watch the free disk space, or run \`coterie node remove ${returning} --gone\`.`;
     return (
-      `reaping waits (${this.#reason}), and the ${report.count} deleted or expired keys on ${self} ` +
-      `grow by ${report.perHour} an hour: ${remedy}; without --gone, a removal blocks reaping for ` +
-      `${ageText(config.removedReturnMs)} (removedReturnMs)`
+      `reaping waits (${this.#reason}), so tombstones are not purged. ${self} holds ${report.count} ` +
+      `deleted or expired keys, and gains ${report.perHour} an hour. ${remedy} Without --gone, a ` +
+      `removal blocks purging for ${ageText(config.removedReturnMs)} (removedReturnMs).`
     );
   }
 

@@ -7,6 +7,7 @@ import type { Storage } from '../../../ports/storage.ts';
 import type { ExpiryAnswer } from '../../../wire/expiry-messages.ts';
 import { isCached } from '../../requests/coordinator/prefix-defaults.ts';
 import { gauge, total } from '../../runtime/telemetry/metric-kinds.ts';
+import type { Notes } from '../../runtime/telemetry/notes.ts';
 import type { EvictionReport } from '../../runtime/telemetry/status.ts';
 import type { DeleteBatchDependencies } from './delete-batch.ts';
 
@@ -61,21 +62,22 @@ export class EvictionReports {
     return { limitBytes, usedBytes: store.cache.usedBytes, ...counts, objections };
   }
 
-  notes(): readonly (string | false)[] {
+  notes(): Notes {
     const { self, store } = this.#dependencies;
     const report = this.report();
-    if (report === undefined) return [];
+    if (report === undefined) return {};
     const refused = store.cache.isAt('refusesAllValues') ? 'all writes of' : 'new';
     const sizes = `${bytesText(report.usedBytes)} of ${bytesText(report.limitBytes)}`;
-    return [
-      store.cache.isAt('refusesNewKeys') &&
-        `${self} refuses ${refused} cached keys, since its data takes ${sizes} (replica.evictBytes): if that lasts, raise the limit, since tombstones and other keys share it`,
-      ...report.objections.map(
+    return {
+      'cache-full':
+        store.cache.isAt('refusesNewKeys') &&
+        `${self} refuses ${refused} cached keys, since its data takes ${sizes} (replica.evictBytes). If that lasts, raise the limit, which tombstones and other keys share.`,
+      'eviction-blocked': report.objections.map(
         ({ node, prefix }) =>
-          `${self} cannot evict keys under ${prefix}, since they have no evict on ${node}: give all nodes the same defaults`,
+          `${self} cannot evict keys under ${prefix}, since they have no evict on ${node}. Give all nodes the same defaults.`,
       ),
-      this.#diskDoubt() ?? false,
-    ];
+      'cache-too-large': this.#diskDoubt() ?? false,
+    };
   }
 
   metrics(): readonly Metric[] {
@@ -132,7 +134,7 @@ export class EvictionReports {
       const roomBytes = Math.max(fileBytes, fileBytes + freeBytes - config.replica.freeBytesMin);
       if (FILE_PER_LIMIT * limitBytes <= roomBytes) return undefined;
       const advised = bytesText(roomBytes / FILE_PER_LIMIT);
-      return `the cache may fill the disk of ${self} before it reaches replica.evictBytes (${bytesText(limitBytes)}): lower the limit to ${advised}, or add disk space`;
+      return `the cache may fill the disk of ${self} before it reaches replica.evictBytes (${bytesText(limitBytes)}). Lower the limit to ${advised}, or add disk space.`;
     } catch {
       // A node still answers for its status when it has stopped and its directory is gone.
       return undefined;

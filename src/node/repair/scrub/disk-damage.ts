@@ -51,7 +51,7 @@ export const damageNote = (
   const found = findings.map(([what, count]) => `${what}: ${count}`).join(', ');
   const advice =
     readsFailed + scrub.misplaced + scrub.miscounted > 0
-      ? `stop ${self}, move its directory away, and start it on an empty one: the other replicas, if any, rebuild it`
-      : 'the other replicas, if any, restore the rows; check the disk';
-  return `the data file of ${self} is damaged (${found}): ${advice}`;
+      ? `Stop ${self}, move its data directory away, and start ${self} on an empty directory. The other replicas, if any, then restore its data.`
+      : 'The other replicas, if any, restore these rows. Check the disk.';
+  return `the data file of ${self} is damaged (${found}). ${advice}`;
 };

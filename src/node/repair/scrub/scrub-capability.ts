@@ -33,13 +33,13 @@ export const scrub = (dependencies: Dependencies): Capability => {
       },
     },
     status: () => ({ scrub: service.report() }),
-    notes: () => [
-      damageNote(self, {
+    notes: () => ({
+      'disk-damaged': damageNote(self, {
         readsFailed: incidents.counts.readsFailed,
         damaged: store.corruptFound,
         scrub: service.report(),
       }),
-    ],
+    }),
     metrics: () => {
       const report = service.report();
       return [

@@ -15,6 +15,8 @@ import { gauge, total } from '../../runtime/telemetry/metric-kinds.ts';
 import type { Awaited, Status } from '../../runtime/telemetry/status.ts';
 import type { StalledMoves } from './stalled-moves.ts';
 import type { TransferService } from './transfer-service.ts';
+import { counted } from '../../../core/base/counted.ts';
+import type { Notes } from '../../runtime/telemetry/notes.ts';
 
 type Sources = {
   readonly self: NodeId;
@@ -132,33 +134,40 @@ export const transferMetrics = ({ ring, transfers }: Sources): readonly Metric[]
   ),
 ];
 
-export const transferNotes = (sources: Sources): readonly (string | false)[] => {
+export const transferNotes = (sources: Sources): Notes => {
   const { self, ring, peers, movePause, stalledMoves } = sources;
   const moving = ring.moving().length;
-  return [
-    moving > 0 && `${moving} partitions are still moving`,
-    movePause.isPaused && `${self} has paused its moves: go on with \`coterie transfers resume\``,
-    ...leaverNotes(sources),
-    ...stalledMoves.awaited().map((awaited) => waitNote(awaited, peers)),
-    ring.inForce.retired.includes(self) && ownDepartureNote(sources),
-  ];
+  return {
+    rebalancing:
+      moving > 0 &&
+      `the cluster is rebalancing ${counted(moving, 'partition')}. \`coterie transfers\` shows the progress.`,
+    'rebalancing-paused':
+      movePause.isPaused &&
+      `rebalancing is paused on ${self}. To continue, run \`coterie transfers resume\`.`,
+    'node-leaving': [
+      ...leaverNotes(sources),
+      ring.inForce.retired.includes(self) && ownDepartureNote(sources),
+    ],
+    'waits-for-node': stalledMoves.awaited().map((awaited) => waitNote(awaited, peers)),
+  };
 };
 
 /** A leaver owns its partitions until others can answer for them, and then gives away what it holds. */
 const leaverNotes = ({ self, ring, peers }: Sources): readonly string[] => {
   const down = ring.inForce.members.flatMap(({ id }) => (ring.healthOf(id) === 'down' ? [id] : []));
-  const until = down.length === 0 ? '' : `, perhaps until ${down.join(', ')} is back or removed`;
+  const until =
+    down.length === 0 ? '' : ` The handover may wait until ${down.join(', ')} is back or removed.`;
   return ring
     .leavers()
     .filter((node) => node !== self)
     .map((node) => {
       const owned = ring.partitionsOf(node);
       if (!peers.isInReach(node)) {
-        return `${node} was leaving and cannot be reached, it may hold something: ${adviceOn(node, peers)}`;
+        return `${node} was leaving and cannot be reached, but may still hold data. ${adviceOn(node, peers)}`;
       }
       return owned > 0
-        ? `${node} is leaving: it serves on until others answer for its ${owned} partitions`
-        : `${node} is leaving: it owns nothing any more, and hands over what it holds${until}`;
+        ? `${node} is leaving, and serves ${counted(owned, 'partition')} until the new owners are ready. Keep it running.`
+        : `${node} is leaving, and is handing over its last records. Keep it running.${until}`;
     });
 };
 
@@ -166,23 +175,23 @@ const leaverNotes = ({ self, ring, peers }: Sources): readonly string[] => {
 const RESTART_MS = 10_000;
 
 const waitNote = ({ node, partitions, downForMs }: Awaited, peers: Sources['peers']): string => {
-  const waiting = `${partitions} partitions wait for ${node}, down for ${ageText(downForMs)}`;
+  const waiting = `${node} has been down for ${ageText(downForMs)}, which blocks the transfer of ${counted(partitions, 'partition')}.`;
   const mayBeRestarting = downForMs < RESTART_MS && !peers.isRefused(node);
-  return mayBeRestarting ? waiting : `${waiting}: ${adviceOn(node, peers)}`;
+  return `${waiting} ${mayBeRestarting ? `Start ${node}.` : adviceOn(node, peers)}`;
 };
 
 const adviceOn = (node: NodeId, peers: Sources['peers']): string =>
   peers.isRefused(node)
-    ? 'its address answers, but the link is refused: correct the certificate or the secret'
-    : `start it again or, if it is dead for good, \`coterie node remove ${node}\`: what only it holds is lost then`;
+    ? 'Its address answers, but refuses the link. Correct the certificate or the cluster secret.'
+    : `Start ${node}. If it is lost for good, run \`coterie node remove ${node}\`, which gives up any data that only ${node} holds.`;
 
 const ownDepartureNote = ({ self, ring, store, transfers }: Sources): string => {
   if (ring.hasLeft(self)) {
-    return `${self} has left and holds nothing any more: stop it, and delete its directory`;
+    return `${self} has left the cluster, and holds no data. Stop it, and delete its data directory.`;
   }
   const left = ring.partitionsOf(self) + transfers.departing().length;
   if (left + store.hints.total > 0) {
-    return `${self} is a member no more: it still hands over ${left} partitions and ${store.hints.total} hints`;
+    return `${self} is leaving, and has yet to hand over ${counted(left, 'partition')} and ${counted(store.hints.total, 'hint')}. Keep it running.`;
   }
-  return `${self} is a member no more and has handed over everything: it is about to say so`;
+  return `${self} has handed over all its data, and is about to leave. Keep it running.`;
 };

@@ -70,7 +70,7 @@ export const coordinator = (dependencies: Dependencies): Capability => {
       stopped: () => router.hedges.stop(),
       housekeeping: () => overload.sample(dependencies.meters.overloaded, dependencies.line.size),
     },
-    notes: () => [overload.note()],
+    notes: () => ({ overloaded: overload.note() }),
     status: () => ({ coordinators: nursery.alive, readRepairs: readRepairs.report() }),
     metrics: () => {
       const { sent, skipped } = readRepairs.report();

@@ -41,10 +41,11 @@ export const memoryUse = (dependencies: Dependencies): Capability => {
   return {
     on: { housekeeping: () => budget.cutUnread() },
     status: () => ({ memory: report() }),
-    notes: () => [
-      budget.isShort &&
-        `the clients of ${self} hold over half of allClientsBytesMax: large replies may wait or be refused, and it may cut off clients that do not read or hold most`,
-    ],
+    notes: () => ({
+      'memory-short':
+        budget.isShort &&
+        `the clients of ${self} use over half of their memory limit (allClientsBytesMax). ${self} may delay or refuse large replies, and disconnect the slowest or largest clients. Check \`coterie clients\`.`,
+    }),
     metrics: () => {
       const { budgetBytes, residentBytes, uses, clientsBytesMax, cuts } = report();
       return [

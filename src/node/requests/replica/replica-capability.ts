@@ -73,11 +73,12 @@ export const replication = (dependencies: Dependencies): Capability => {
       incomplete: completeness.missing().length,
       quorums: { r: config.defaultR, w: config.defaultW },
     }),
-    notes: () => [
-      replica.damaged.size > 0 &&
-        `${dependencies.self} has the only copy of ${counted(replica.damaged.size, 'damaged key')}: put, set, delete or restore those that its log names in record.corrupt`,
-      ...notesOf(dependencies),
-    ],
+    notes: () => ({
+      'keys-damaged':
+        replica.damaged.size > 0 &&
+        `${dependencies.self} has the only copy of ${counted(replica.damaged.size, 'damaged key')}. Overwrite, delete or restore each key that record.corrupt names in its log.`,
+      rebuilding: rebuildNote(dependencies),
+    }),
     metrics: () => [
       one(
         'coterie_partitions_incomplete',
@@ -88,14 +89,10 @@ export const replication = (dependencies: Dependencies): Capability => {
   };
 };
 
-const notesOf = ({ self, witness, completeness }: Dependencies): readonly (string | false)[] => {
+const rebuildNote = ({ self, witness, completeness }: Dependencies): string | false => {
   const incomplete = completeness.missing().length;
-  if (incomplete === 0) return [];
-  return [
-    witness.isBehind &&
-      `the disk of ${self} was wiped or put back: peers remember more than is on it`,
-    completeness.isCopy &&
-      `the data directory of ${self} is a copy: it may lack what was written since`,
-    `${self} is rebuilding ${incomplete} partitions: until then only the other owners answer reads, and \`coterie repair status\` tells how far it is`,
-  ];
+  if (incomplete === 0) return false;
+  const wiped = witness.isBehind ? ', because its disk was wiped or restored' : '';
+  const cause = completeness.isCopy ? ', because its data directory is a copy' : wiped;
+  return `${self} is rebuilding ${counted(incomplete, 'partition')}${cause}. Other replicas answer those reads meanwhile, so keep them running. \`coterie repair status\` shows the progress.`;
 };

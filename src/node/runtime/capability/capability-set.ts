@@ -4,6 +4,7 @@ import type { Deadline } from '../../../core/base/deadline.ts';
 import type { Metric } from '../../../ports/metric.ts';
 import type { HandledRequest } from '../../../wire/client-messages.ts';
 import type { PeerMessage } from '../../../wire/peer-messages.ts';
+import { joinNotes } from '../telemetry/notes.ts';
 import type { Status } from '../telemetry/status.ts';
 import type { AdminCommand, AdminCommands } from './admin-commands.ts';
 import type { Capability, MessageHandler, NodeEvents } from './capability.ts';
@@ -90,8 +91,9 @@ export class CapabilitySet {
 
   status(): Status {
     const fields = this.#members.map(({ status }) => status?.());
-    const notes = this.#members.flatMap((member) => member.notes?.() ?? []);
-    return Object.assign({}, ...fields, { notes: notes.filter(Boolean) }) as Status;
+    const notesByCode = joinNotes(this.#members.map((member) => member.notes?.() ?? {}));
+    const notes = Object.values(notesByCode).flat();
+    return Object.assign({}, ...fields, { notes, notesByCode }) as Status;
   }
 
   metrics(): readonly Metric[] {

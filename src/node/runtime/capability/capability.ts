@@ -19,6 +19,7 @@ import type { Stages } from '../turns/stages.ts';
 import type { Turns } from '../turns/turns.ts';
 import type { AdminCommands } from './admin-commands.ts';
 import type { Interceptor, ServedRequests } from './client-requests.ts';
+import type { Notes } from '../telemetry/notes.ts';
 
 export type Capability = {
   readonly requests?: ServedRequests;
@@ -31,8 +32,7 @@ export type Capability = {
   readonly actors?: Partial<ActorInputs>;
   /** Its fields of the node's status. */
   readonly status?: () => Partial<Status>;
-  /** What an operator should know now, in sentences. `false` entries are left out. */
-  readonly notes?: () => readonly (string | false)[];
+  readonly notes?: () => Notes;
   readonly metrics?: () => readonly Metric[];
   readonly on?: Partial<NodeEvents>;
   /** A node that was told to leave stays until this is true (RULES C8). */

@@ -9,6 +9,7 @@ import type { Clock } from '../../../ports/clock.ts';
 import type { Metric } from '../../../ports/metric.ts';
 import type { LogEvent, LogLevel, Trace, TraceFacts } from '../../../ports/trace.ts';
 import { counter, total } from './metric-kinds.ts';
+import type { Notes } from './notes.ts';
 import type { IncidentCounts } from './status.ts';
 
 export type Incident = keyof IncidentCounts;
@@ -16,7 +17,7 @@ export type Incident = keyof IncidentCounts;
 const MORE_DESCRIPTORS = 'raise its limit (ulimit -n, LimitNOFILE), or connect fewer clients';
 const MORE_CONNECTIONS = 'raise links.connectionsMax, or connect fewer clients';
 const MORE_THREADS =
-  'run fewer password hashes and other jobs of the pool at once, or raise UV_THREADPOOL_SIZE';
+  'run fewer thread-pool jobs, such as password hashes, at once, or raise UV_THREADPOOL_SIZE';
 const MORE_ORIGINS = 'if the page is yours, add its origin to the tokens file, or to --origins';
 const VALID_TOKEN = 'if the client is yours, give it a valid token, or reload the tokens file';
 const MORE_HOSTS = 'if the name is yours, add it to --hosts';
@@ -102,50 +103,53 @@ export class Incidents {
   }
 
   /** Sentences on recent incidents. Failed reads are noted with other damage (disk-damage.ts). */
-  notes(self: NodeId): readonly string[] {
+  notes(self: NodeId): Notes {
     const { logLinesDropped, refusedForDescriptors, refusedAtLimit, refusedOrigins } = this.#counts;
-    const note = (incidents: readonly Incident[], what: string, advice: string): string[] => {
+    const note = (incidents: readonly Incident[], what: string, advice: string): string | false => {
       const lastAtMs = Math.max(...incidents.map((each) => this.#lastAtMs.get(each) ?? -Infinity));
       const agoMs = this.#clock.monotonicMs() - lastAtMs;
-      return agoMs < NOTED_MS ? [`${self} ${what}, last ${ageText(agoMs)} ago: ${advice}`] : [];
+      const sentence = advice[0]!.toUpperCase() + advice.slice(1);
+      return (
+        agoMs < NOTED_MS && `${self} ${what}, most recently ${ageText(agoMs)} ago. ${sentence}.`
+      );
     };
-    return [
-      ...note(
+    return {
+      'log-dropped': note(
         ['logLinesDropped'],
         `has dropped ${logLinesDropped} lines of its log`,
-        'the reader of the log does not keep up, or its disk is full',
+        'check the program that reads the log, and the free space on its disk',
       ),
-      ...note(
+      'descriptors-low': note(
         ['descriptorsLow', 'refusedForDescriptors'],
         `ran out of file descriptors (${refusedForDescriptors} connections refused)`,
         MORE_DESCRIPTORS,
       ),
-      ...note(
+      'connection-limit': note(
         ['refusedAtLimit'],
-        `reached its limit of connections (${refusedAtLimit} refused)`,
+        `reached its connection limit (${refusedAtLimit} refused)`,
         MORE_CONNECTIONS,
       ),
-      ...note(
+      'host-refused': note(
         ['refusedHosts'],
         `refused a request for the name "${this.#lastHost}" (${this.#counts.refusedHosts} refused in all)`,
         MORE_HOSTS,
       ),
-      ...note(
+      'origin-refused': note(
         ['refusedOrigins'],
         `refused a web page of the origin "${this.#lastOrigin}" (${refusedOrigins} refused in all)`,
         MORE_ORIGINS,
       ),
-      ...note(
+      'token-refused': note(
         ['refusedTokens'],
         `refused a token on its ${this.#lastTokenPort} port (${this.#counts.refusedTokens} refused in all)`,
-        'security.token-refused in its log names the client',
+        'the log event security.token-refused names the client',
       ),
-      ...note(
+      'thread-pool-busy': note(
         ['threadPoolBusy'],
-        'took no writes while the thread pool of its process was busy',
+        'rejected writes because the thread pool of its process was busy',
         MORE_THREADS,
       ),
-    ];
+    };
   }
 }
 

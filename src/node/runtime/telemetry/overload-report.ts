@@ -75,6 +75,6 @@ export class OverloadReport {
         ? `has been overloaded for ${duration}`
         : `was overloaded for ${duration}, until ${ageText(agoMs)} ago`;
     const effect = rejected > 0 ? `${counted(rejected, 'request')} rejected` : 'requests queued';
-    return agoMs < NOTED_MS && `${self} ${when} (${effect}): ${ADVICE}`;
+    return agoMs < NOTED_MS && `${self} ${when} (${effect}). To reduce the load, ${ADVICE}.`;
   }
 }

@@ -36,15 +36,24 @@ capabilities('all that handle a message or an event get it, in the order they we
 
 capabilities('status, notes, metrics and the inputs of actors are joined', () => {
   const set = setOf(
-    { status: () => ({ clients: 2 }), notes: () => ['a', false], actors: { scrub: 1 } },
+    {
+      status: () => ({ clients: 2 }),
+      notes: () => ({ overloaded: ['a', false], 'disk-low': false }),
+      actors: { scrub: 1 },
+    },
     {
       status: () => ({ buffered: 3 }),
-      notes: () => ['b'],
+      notes: () => ({ overloaded: 'b' }),
       metrics: () => ['m'],
       actors: { reap: 2 },
     },
   );
-  assert.deepEqual(set.status(), { clients: 2, buffered: 3, notes: ['a', 'b'] });
+  assert.deepEqual(set.status(), {
+    clients: 2,
+    buffered: 3,
+    notes: ['a', 'b'],
+    notesByCode: { overloaded: ['a', 'b'] },
+  });
   assert.deepEqual(set.metrics(), ['m']);
   assert.deepEqual(set.actorInputs, { scrub: 1, reap: 2 });
 });

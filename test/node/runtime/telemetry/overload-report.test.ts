@@ -16,7 +16,7 @@ const after = (seconds) => {
     if (second === 'r') rejected += 10;
     if (second !== '_') report.sample(rejected, Number(second === 'q'));
   }
-  return [(report.note() || '').split(':')[0], ...logged];
+  return [(report.note() || '').split('. ')[0], ...logged];
 };
 
 reports('bursts raise nothing, even around a stall', () => {
