@@ -4,7 +4,6 @@ import { pause } from '../client/api/pause.ts';
 import { checkReadyOptions } from '../client/calls/option-checks.ts';
 import { CoterieError } from '../core/base/errors.ts';
 import { verdictOf } from '../inspector/data/verdict.ts';
-import { unmetFounders } from '../node/cluster/membership/membership-reports.ts';
 import type { Node } from '../node/node.ts';
 import type { Status } from '../node/runtime/telemetry/status.ts';
 import type { LocalStop } from './local-stop.ts';
@@ -50,4 +49,4 @@ export const untilReady = async (
 
 /** Strong keys need all founders, and the verdict knows whether this node's disk is full. */
 const isWritable = (status: Status): boolean =>
-  unmetFounders(status).length === 0 && verdictOf(status).acceptsWrites === true;
+  status.notesByCode?.['cluster-forming'] === undefined && verdictOf(status).acceptsWrites === true;

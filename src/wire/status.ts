@@ -134,6 +134,7 @@ export type NotesByCode = { readonly [Code in NoteCode]?: readonly string[] };
  */
 export type NoteCode =
   // Members and links.
+  | 'cluster-forming'
   | 'not-a-member'
   | 'duplicate-id'
   | 'too-few-nodes'

@@ -2,6 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { eventually } from '../eventually.ts';
 import { startNode } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
@@ -32,9 +33,15 @@ ready('resolves on a single node, and again at once', async () => {
 ready('waits for all founders, and names the missing ones at its timeout', async () => {
   await using a = await founder('a');
   const first = a.ready().then(() => takesEveryKindOfWrite(a));
-  await assert.rejects(a.ready({ timeoutMs: 100 }), { code: 'NOT_READY', message: /100 ms: .*b/ });
+  // If an assertion fails first, this rejection must not hide it.
+  first.catch(() => undefined);
+  await assert.rejects(a.ready({ timeoutMs: 100 }), {
+    code: 'NOT_READY',
+    message: /100 ms: .*start nodes b and c/,
+  });
   await using b = await founder('b', a);
-  await assert.rejects(b.ready({ timeoutMs: 300 }), { code: 'NOT_READY', message: /ms: .*\bc\b/ });
+  await eventually('b has met a', () => b.status().nodes[0].address === a.url);
+  await assert.rejects(b.ready({ timeoutMs: 300 }), { code: 'NOT_READY', message: /start node c/ });
   await using c = await founder('c', a, b);
   await Promise.all([first, c.ready().then(() => takesEveryKindOfWrite(c))]);
 

@@ -308,12 +308,12 @@ peers('what a node of another cluster needs is not said of this one', async () =
     dataDir: join(dir, 'd2-again'),
     bootstrap: 'd1,d2@rack2',
   });
-  await eventually('a note says to remove d1', () =>
-    lost.status().notes.join().includes('node remove d1'),
+  await eventually('a note says to start d1', () =>
+    lost.status().notes.join().includes('start node d1'),
   );
   const { stdout } = await cli(['status', '--every-node'], one.url);
   assert.match(stdout, /^note: d2 could not be asked: its address leads to another cluster, /m);
-  assert.doesNotMatch(stdout, /node remove d1/);
+  assert.doesNotMatch(stdout, /start node d1|node remove d1/);
 });
 
 peers.run();

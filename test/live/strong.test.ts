@@ -49,7 +49,7 @@ strong('a prefix is added only while it is empty, and then has one winner', asyn
   await says('strong add user:,lock:', 0, /user: is strong\nlock: is strong/);
   const { prefixes } = JSON.parse(await says('strong --json', 0, /"shards":8/));
   assert.deepEqual(prefixes.at(-1), { prefix: 'user:', site: 'default', state: 'strong' });
-  await says('status', 0, /strong prefixes: lock:, n:, user:/);
+  await says('status', 0, /strong prefixes: lock:, n: and user:/);
   const claim = (i) =>
     clients[i % 3].put('user:alice', `${i}`, { ifAbsent: true }).catch((error) => error);
   const outcomes = (await times(9, claim)).map(({ outcome }) => outcome);

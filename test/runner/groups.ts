@@ -53,6 +53,7 @@ const LONG: readonly string[] = [
   'live/everyday-commands',
   'live/export',
   'live/finding-load',
+  'live/first-day',
   'live/forwarded-port',
   'live/full-disk',
   'live/groups',

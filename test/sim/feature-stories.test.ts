@@ -70,10 +70,7 @@ stories('a new cluster has them once all founders have met, and a request waits 
   c.world.start(b);
   c.world.clock.advance(2000);
   const impatient = c.use(b);
-  assert.match(
-    c.answerOf(impatient).message,
-    /probe is not enabled yet: n3 cannot be reached.*all founders/,
-  );
+  assert.match(c.answerOf(impatient).message, /^the cluster is still forming: start node n3\./);
   assert.ok(impatient.tookMs > 4000 && impatient.tookMs < 5000, `${impatient.tookMs} ms`);
   const patient = c.use(b);
   c.world.clock.advance(500);
@@ -103,7 +100,7 @@ stories('during an upgrade a request is refused at once, and told who is behind'
   const refused = c.use(a);
   const { code, message, details } = c.answerOf(refused);
   assert.deepEqual([code, details.behind, details.retryable], ['NOT_READY', ['n2', 'n3'], false]);
-  assert.match(message, /upgrade n2, n3$/);
+  assert.match(message, /upgrade n2 and n3$/);
   assert.ok(refused.tookMs < 100);
   c.restart(b, NEW);
   c.world.clock.advance(6000);
@@ -168,7 +165,10 @@ stories(
       c.world.hosts.map((host) => c.storedAt(host).format),
       [2, 2, 2],
     );
-    assert.match(c.answerOf(c.use(a)).message, /held back at n2 until `coterie features enable`/);
+    assert.match(
+      c.answerOf(c.use(a)).message,
+      /n2 started with --hold-features, so run `coterie features enable`/,
+    );
     assert.deepEqual(c.answerOf(c.admin(last, 'features.enable')).result.enabled, ['probe']);
     until(c.world, 'all have it', () => c.world.hosts.every(isEnabled), 3000);
   },

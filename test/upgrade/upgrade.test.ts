@@ -195,7 +195,7 @@ upgrade(`${commit}: today's node joins beside it without streams, and its backup
     await using reader = library.connect(joiner.url);
     const { features, streams } = await reader.status();
     assert.deepEqual([features.enabled, streams.records], [[], 0]);
-    assert.match(await run(today, joiner.url, 'features'), /streams is not .*: upgrade n2, n3/);
+    assert.match(await run(today, joiner.url, 'features'), /streams is not .*: upgrade n2 and n3/);
 
     for (const [at, build] of [today, release].entries()) {
       await run(build, urls[0], 'backup', join(dir, `mixed-${at}`));
@@ -228,7 +228,10 @@ upgrade(`${commit}: once a feature is enabled it refuses data and backups, and c
     const formatOf = (name) => JSON.parse(readFileSync(join(dir, name, 'manifest.json'))).format;
     await roll(probe, ['--hold-features']);
     await run(probe, 'put', 'k', 'v');
-    assert.match((await run(probe, 'features')).stdout, /probe is not enabled yet: it is held/);
+    assert.match(
+      (await run(probe, 'features')).stdout,
+      /probe is not enabled yet: .*--hold-features/,
+    );
     await run(probe, 'backup', join(dir, 'before'));
     assert.equal(formatOf('before'), 1);
     assert.match((await run(probe, 'features', 'enable')).stdout, /^enabled: .*probe, .*streams/);

@@ -27,6 +27,6 @@ const textOf = ({ enabled, pending }: FeaturesAnswer): string => {
     enabled.length === 0
       ? 'no cluster feature is enabled: nodes can be rolled back to any earlier release'
       : `enabled: ${enabled.join(', ')}`;
-  const others = pending.map(({ feature, behind }) => pendingText(feature, behind));
+  const others = pending.map(({ feature, behind }) => pendingText([feature], behind));
   return `${[first, ...others].join('\n')}\n`;
 };

@@ -3,11 +3,13 @@ import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { Client } from '../../client/index.ts';
 import { counted } from '../../core/base/counted.ts';
+import { listed } from '../../core/base/listed.ts';
 import type { Status } from '../../index.ts';
 import { cutLinkNotes, seenByAll } from '../../inspector/data/cut-links.ts';
 import type { NodeSeenByAll } from '../../inspector/data/cut-links.ts';
 import type { Verdict } from '../../inspector/data/records.ts';
-import { NOT_ASKED, verdictOf } from '../../inspector/data/verdict.ts';
+import { NOT_ASKED } from '../../inspector/data/lost-nodes.ts';
+import { verdictOf } from '../../inspector/data/verdict.ts';
 import { joinNotes } from '../../node/runtime/telemetry/notes.ts';
 import { answered, askEveryNode, showing, shows, statusOf } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
@@ -79,14 +81,13 @@ const versionOf = ({ version = '0.1.0' }: Status): string => version;
 export const versionNotes = (statuses: readonly Status[]): readonly string[] => {
   const groups = [...new Set(statuses.map(versionOf))].map((version) => {
     const ids = statuses.filter((each) => versionOf(each) === version).map(({ node }) => node);
-    return `${version} (${someOf(ids)})`;
+    return `${version} (${listed(ids)})`;
   });
   return groups.length > 1 ? [`the nodes run different versions: ${groups.join(', ')}`] : [];
 };
 
 /** Below a longer table, the nodes that are not healthy are named once more. */
 const ROWS_AT_A_GLANCE = 16;
-const NAMES_MAX = 10;
 
 export const tableOf = (status: Judged, detail: Detail = 'all'): string => {
   const { headline, findings } = status.verdict ?? verdictOf(status);
@@ -139,20 +140,15 @@ const caveatOf = ({ node, nodes }: Status): string => {
 const summaryOf = ({ nodes }: Status): string => {
   const groups = (['healthy', 'suspect', 'down'] as const).flatMap((health) => {
     const ids = nodes.filter((node) => node.health === health).map(({ id }) => id);
-    const names = health === 'healthy' ? '' : ` (${someOf(ids)})`;
+    const names = health === 'healthy' ? '' : ` (${listed(ids)})`;
     return ids.length === 0 ? [] : [`${ids.length} ${health}${names}`];
   });
   return `nodes: ${groups.join(', ')}`;
 };
 
-const someOf = (ids: readonly string[]): string => {
-  const more = ids.length > NAMES_MAX ? ` and ${ids.length - NAMES_MAX} more` : '';
-  return ids.slice(0, NAMES_MAX).join(', ') + more;
-};
-
 const healthText = ({ health, notHealthyFor = [] }: Partial<NodeSeenByAll>): string =>
   health === 'suspect' && notHealthyFor.length > 0
-    ? `suspect (for ${someOf(notHealthyFor)})`
+    ? `suspect (for ${listed(notHealthyFor)})`
     : String(health);
 
 const strongOf = ({ strong = [] }: Status, isOfSites: boolean): readonly string[] => {
@@ -160,7 +156,7 @@ const strongOf = ({ strong = [] }: Status, isOfSites: boolean): readonly string[
     ({ prefix, site, state }) =>
       prefix + (isOfSites ? ` in ${site}` : '') + (state === 'proposed' ? ' (being added)' : ''),
   );
-  return texts.length === 0 ? [] : [`strong prefixes: ${someOf(texts)}`];
+  return texts.length === 0 ? [] : [`strong prefixes: ${listed(texts)}`];
 };
 
 /** Explains the HINTS column while there are hints. */

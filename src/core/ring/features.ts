@@ -5,6 +5,7 @@
  */
 import { databaseOf } from '../base/databases.ts';
 import type { Key, NodeId } from '../base/ids.ts';
+import { listed } from '../base/listed.ts';
 import { isRowKey } from '../base/row-keys.ts';
 import { namesSite } from './members.ts';
 import type { History } from './members.ts';
@@ -121,15 +122,22 @@ export const behindOn = (
 const ADVICE: Readonly<Record<Behind['why'], (nodes: string) => string>> = {
   unsupported: (nodes) => `upgrade ${nodes}`,
   unreachable: (nodes) => `${nodes} cannot be reached`,
-  held: (nodes) => `it is held back at ${nodes} until \`coterie features enable\``,
+  held: (nodes) => `${nodes} started with --hold-features, so run \`coterie features enable\``,
 };
 
-/** Says for an operator why `feature` is not enabled yet. */
-export const pendingText = (feature: string, behind: readonly Behind[]): string => {
+/** Says for an operator why `features`, which wait for the same nodes, are not enabled yet. */
+export const pendingText = (features: readonly string[], behind: readonly Behind[]): string => {
   const reasons = Object.entries(ADVICE).flatMap(([why, advise]) => {
     const nodes = behind.filter((each) => each.why === why).map(({ node }) => node);
-    return nodes.length === 0 ? [] : [advise(nodes.join(', '))];
+    return nodes.length === 0 ? [] : [advise(listed(nodes))];
   });
-  const reason = reasons.length === 0 ? 'all nodes support it, ask again' : reasons.join('; ');
-  return `the cluster feature ${feature} is not enabled yet: ${reason}`;
+  const reason = reasons.join('; ') || 'the nodes are agreeing on that now, so try again shortly';
+  const subject =
+    features.length === 1 ? `feature ${features[0]} is` : `features ${listed(features)} are`;
+  return `the cluster ${subject} not enabled yet: ${reason}`;
 };
+
+/** Says which founders of a new cluster have yet to run. */
+export const formingText = (unmet: readonly NodeId[]): string =>
+  `the cluster is still forming: start ${unmet.length === 1 ? 'node' : 'nodes'} ${listed(unmet)}. ` +
+  'If all founders are running, check their --seed addresses, --bootstrap lists and secrets.';

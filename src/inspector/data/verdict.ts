@@ -2,18 +2,16 @@
 import { counted } from '../../core/base/counted.ts';
 import type { NodeStatus, NoteCode, Status } from '../../node/runtime/telemetry/status.ts';
 import { cutLinkNotes, refusalBetween, refusalNotes } from './cut-links.ts';
+import { lossesOf } from './lost-nodes.ts';
 import { notesCoded } from './note-codes.ts';
 import type { Verdict } from './records.ts';
 import { siteFigures, siteNotes } from './site-figures.ts';
-
-/** In a note, this follows the id of a node that did not answer the command. */
-export const NOT_ASKED = ' could not be asked: ';
 
 /**
  * `asked` is the status of the node that the user addressed, and `others` are current ones of any
  * nodes. `found` are the caller's own notes.
  *
- * Findings come with causes first: credentials, lost nodes and links, full disks, and then the rest.
+ * Findings come with causes first: credentials and setup, lost nodes and links, full disks, and then the rest.
  */
 export const verdictOf = (
   asked: Status,
@@ -28,24 +26,24 @@ export const verdictOf = (
   const notes = [...views.flatMap((view) => notesBesides(refused, view)), ...found];
   const coded = (...codes: readonly NoteCode[]): readonly string[] =>
     views.flatMap((view) => notesCoded(view, ...codes)).filter((note) => notes.includes(note));
+  const losses = lossesOf(lost, status, views, notes);
   const all = [
     ...refused.map(
       ({ id }) =>
         `${id} is running, but ${id} and ${status.node} refuse each other: authentication failed. Give all nodes the same cluster secret, and certificates from the same CA.`,
     ),
     ...coded('certificate-invalid', 'tls-refused', 'peer-refused'),
-    ...lost.flatMap(
-      (node) =>
-        notes.find((note) => note.startsWith(node.id + NOT_ASKED)) ?? lossOf(node, status, views),
-    ),
+    ...coded('other-cluster'),
+    ...losses.findings,
     ...cutLinkNotes(views),
     ...coded('disk-full'),
     ...siteFindings(status, views),
     ...notes,
   ];
-  // Each node words this note with its own figures.
-  const [first, ...repeats] = coded('purging-blocked');
-  const findings = [...new Set(all)].filter((each) => each === first || !repeats.includes(each));
+  // Each node words these notes with its own figures.
+  const [first, ...later] = coded('purging-blocked');
+  const repeats = new Set([...later.filter((each) => each !== first), ...losses.repeats]);
+  const findings = [...new Set(all)].filter((each) => !repeats.has(each));
   const acceptsWrites = hasWriteQuorum(status, views);
   const headline = [
     `${members.length - lost.length} of ${members.length} up`,
@@ -76,17 +74,6 @@ const notesBesides = (refused: readonly NodeStatus[], view: Status): readonly st
     return notesCoded(view, 'certificate-invalid', 'disk-full', 'disk-low', 'disk-slow');
   const repeats = refused.flatMap(({ address }) => refusalNotes(view, address));
   return view.notes.filter((note) => !repeats.includes(note));
-};
-
-/** It is empty if a finding about credentials or a link explains the loss. */
-const lossOf = ({ id, health }: NodeStatus, status: Status, views: readonly Status[]): string[] => {
-  if (status.shutOut || refusalBetween(status.node, id, views) !== undefined) return [];
-  if (health !== 'down')
-    return [
-      `${id} has stopped answering ${status.node}. Check its process, its load and the network.`,
-    ];
-  if (views.some(({ node }) => node === id)) return [];
-  return [`${id} is down or unreachable from ${status.node}. Start it, or check the network.`];
 };
 
 const siteFindings = (status: Status, views: readonly Status[]): readonly string[] => {

@@ -78,7 +78,7 @@ statuses('shows internals to a terminal only when they matter', () => {
 statuses('names versions that differ, and takes none for 0.1.0', () => {
   const views = [{ node: 'n1', version: '0.2.0' }, { node: 'n2' }, { node: 'n3' }];
   assert.deepEqual(versionNotes(views), [
-    'the nodes run different versions: 0.2.0 (n1), 0.1.0 (n2, n3)',
+    'the nodes run different versions: 0.2.0 (n1), 0.1.0 (n2 and n3)',
   ]);
   assert.deepEqual(versionNotes(views.slice(1)), []);
 });

@@ -106,4 +106,13 @@ verdicts('a note is found by its code, whatever its text', () => {
   assert.deepEqual(said(a1).slice(1), ['no space', 'busy']);
 });
 
+verdicts('a node that blocks transfers and could not be asked is one finding', () => {
+  const [a1, a2] = ['a1', 'a2'].map((id, at) => {
+    const notes = [`b1 has been down for ${at} s`];
+    return inOneSite(id, { down: 'b1', notes, notesByCode: { 'waits-for-node': notes } });
+  });
+  const { findings } = verdictOf(a1, [a2], ['b1 could not be asked: UNREACHABLE']);
+  assert.deepEqual(findings, a1.notes);
+});
+
 verdicts.run();

@@ -8,6 +8,7 @@ import {
   FEATURES,
   behindOn,
   enabledIn,
+  formingText,
   pendingText,
   unsupported,
 } from '../../../core/ring/features.ts';
@@ -26,7 +27,10 @@ export type ClusterFeaturesDependencies = {
   readonly announced: AnnouncedFeatures;
   readonly clock: Clock;
   readonly trace: Trace;
-  readonly map: Pick<ClusterMap, 'book' | 'ring' | 'mayReturn' | 'nextEvent' | 'isIssuing'>;
+  readonly map: Pick<
+    ClusterMap,
+    'book' | 'ring' | 'addressOf' | 'mayReturn' | 'nextEvent' | 'isIssuing'
+  >;
   readonly linked: () => readonly NodeId[];
   /** Whether the link to `node` is open or idle. */
   readonly isInReach: (node: NodeId) => boolean;
@@ -85,6 +89,16 @@ export class ClusterFeatures {
   report(): FeaturesReport {
     const pending = this.#pending().map((feature) => ({ feature, behind: this.#behind(feature) }));
     return { enabled: this.#enabled, pending };
+  }
+
+  /**
+   * The members that have never announced an address, while features still wait for them. In a new
+   * cluster these are the founders that have yet to run.
+   */
+  unmetFounders(): readonly NodeId[] {
+    const { self, map } = this.#dependencies;
+    if (this.#pending().length === 0) return [];
+    return this.#members().filter((node) => node !== self && map.addressOf(node) === '');
   }
 
   /** Why `node` cannot be in this cluster, if it last announced too few features. */
@@ -235,7 +249,11 @@ export class ClusterFeatures {
     const behind = this.#behind(feature);
     const details = { feature, behind: behind.map(({ node }) => node), retryable: false };
     const mayBeNew = this.#enabled.length === 0 && behind.some(({ why }) => why === 'unreachable');
-    const message = pendingText(feature, behind) + (mayBeNew ? FOUNDERS_ADVICE : '');
+    const unmet = this.unmetFounders();
+    const message =
+      unmet.length > 0
+        ? formingText(unmet)
+        : pendingText([feature], behind) + (mayBeNew ? FOUNDERS_ADVICE : '');
     return new CoterieError('NOT_READY', message, details);
   }
 }

@@ -1,7 +1,7 @@
 /** What operators are told of the members of the cluster, and of its features. */
 import { partitionId } from '../../../core/base/ids.ts';
 import type { NodeId } from '../../../core/base/ids.ts';
-import { pendingText } from '../../../core/ring/features.ts';
+import { formingText, pendingText } from '../../../core/ring/features.ts';
 import type { Metric } from '../../../ports/metric.ts';
 import type { NodeBasics } from '../../runtime/capability/capability.ts';
 import type { RingView } from '../../runtime/ring/ring-view.ts';
@@ -10,7 +10,12 @@ import type { SiteRing } from '../../runtime/ring/rings.ts';
 import type { RecordStore } from '../../storage/store/record-store.ts';
 import { gauge, one } from '../../runtime/telemetry/metric-kinds.ts';
 import { NODE_STATES } from '../../runtime/telemetry/status.ts';
-import type { NodeStatus, SiteStatus, Status } from '../../runtime/telemetry/status.ts';
+import type {
+  FeaturesReport,
+  NodeStatus,
+  SiteStatus,
+  Status,
+} from '../../runtime/telemetry/status.ts';
 import type { ClusterFeatures } from './cluster-features.ts';
 import type { ClusterMap } from './cluster-map.ts';
 import { joinCommand } from './join-command.ts';
@@ -68,30 +73,18 @@ const siteStatusOf = (ring: SiteRing): SiteStatus => ({
   moving: ring.table.filter((_, index) => isMovingIn(ring, partitionId(index))).length,
 });
 
-/**
- * The members that have never announced an address, while the cluster's features wait for them. In a
- * new cluster these are the founders that have yet to run.
- */
-export const unmetFounders = ({
-  nodes,
-  features,
-}: Pick<Status, 'nodes' | 'features'>): readonly NodeId[] => {
-  const awaited = new Set(features.pending.flatMap(({ behind }) => behind.map(({ node }) => node)));
-  return nodes.flatMap(({ id, address }) => (address === '' && awaited.has(id) ? id : []));
-};
-
 export const membershipNotes = (sources: Sources): Notes => {
   const { self, map, ring, features, place } = sources;
   const { members, retired, n, site } = ring.inForce;
   const isWaiting = !members.some(({ id }) => id === self) && !retired.includes(self);
   const home = ring.siteNameOf(self);
+  const unmet = features.unmetFounders();
   return {
     'duplicate-id':
       map.twinAddress !== undefined &&
       `another node runs as ${self}, at ${map.twinAddress}. Stop the newer one, and start it with another --id on an empty directory.`,
-    'features-pending': features
-      .report()
-      .pending.map(({ feature, behind }) => pendingText(feature, behind)),
+    'cluster-forming': unmet.length > 0 && formingText(unmet),
+    'features-pending': pendingNotes(features.report()),
     'site-mismatch':
       home !== undefined &&
       home !== (place?.site ?? home) &&
@@ -112,6 +105,18 @@ export const membershipNotes = (sources: Sources): Notes => {
       `${self} is not a member of the cluster yet. To add it, run \`${joinCommand(self, place)}\`. If it replaces a dead node, use \`coterie node replace\`.`,
   };
 };
+
+/** The features that wait for the same nodes have equal notes, which the status shows once. */
+const pendingNotes = ({ pending }: FeaturesReport): readonly string[] =>
+  pending.map(({ behind }) => {
+    const alike = pending.filter(
+      (other) => JSON.stringify(other.behind) === JSON.stringify(behind),
+    );
+    return pendingText(
+      alike.map(({ feature }) => feature),
+      behind,
+    );
+  });
 
 const returnNote = (node: NodeId): string =>
   `deleted keys are not purged, because the removed node ${node} may still return. If its data is ` +

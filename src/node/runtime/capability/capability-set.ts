@@ -4,7 +4,7 @@ import type { Deadline } from '../../../core/base/deadline.ts';
 import type { Metric } from '../../../ports/metric.ts';
 import type { HandledRequest } from '../../../wire/client-messages.ts';
 import type { PeerMessage } from '../../../wire/peer-messages.ts';
-import { joinNotes } from '../telemetry/notes.ts';
+import { joinNotes, withoutConsequences } from '../telemetry/notes.ts';
 import type { Status } from '../telemetry/status.ts';
 import type { AdminCommand, AdminCommands } from './admin-commands.ts';
 import type { Capability, MessageHandler, NodeEvents } from './capability.ts';
@@ -91,7 +91,8 @@ export class CapabilitySet {
 
   status(): Status {
     const fields = this.#members.map(({ status }) => status?.());
-    const notesByCode = joinNotes(this.#members.map((member) => member.notes?.() ?? {}));
+    const all = joinNotes(this.#members.map((member) => member.notes?.() ?? {}));
+    const notesByCode = withoutConsequences(all);
     const notes = Object.values(notesByCode).flat();
     return Object.assign({}, ...fields, { notes, notesByCode }) as Status;
   }

@@ -17,3 +17,23 @@ export const joinNotes = (all: readonly Notes[]): NotesByCode => {
   }
   return joined;
 };
+
+/** One cause gives one note: while a node has a note of a cause, it leaves out these consequences. */
+const CONSEQUENCES: { readonly [Cause in NoteCode]?: readonly NoteCode[] } = {
+  'cluster-forming': [
+    'features-pending',
+    'rebuilding',
+    'waits-for-node',
+    'strong-no-acceptors',
+    'strong-no-vote',
+    'strong-no-majority',
+  ],
+  'not-a-member': ['features-pending', 'too-few-nodes'],
+  rebuilding: ['strong-no-vote'],
+};
+
+export const withoutConsequences = (notes: NotesByCode): NotesByCode => {
+  const codes = Object.keys(notes) as NoteCode[];
+  const explained = new Set<string>(codes.flatMap((code) => CONSEQUENCES[code] ?? []));
+  return Object.fromEntries(Object.entries(notes).filter(([code]) => !explained.has(code)));
+};
