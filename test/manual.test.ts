@@ -6,6 +6,7 @@ import { programFor } from '../src/cli/program.ts';
 import { Client } from '../src/client/api/client.ts';
 import { CounterHandle, Handle, MapHandle, SetHandle } from '../src/client/handles/handles.ts';
 import { ListHandle, SortedSetHandle } from '../src/client/handles/ordered-handles.ts';
+import { LOG_EVENTS } from '../src/ports/log-events.ts';
 import { ROOT, pathsIn } from './checkout.ts';
 import { METRICS_PAGE, currentMetricsPage } from './metrics-table.ts';
 import { suite } from './suite.ts';
@@ -109,7 +110,22 @@ manual('cli.md names every command', async () => {
   assert.deepEqual(missingIn('src/docs/cli.md', names), []);
 });
 
-manual('metrics.md has the metrics that a node serves', async () => {
+manual('each event that the source logs has one sentence, and no other event has', () => {
+  const source = filesIn('src', '.ts')
+    .filter((file) => file !== 'src/ports/log-events.ts')
+    .map(read)
+    .join();
+  const logged = [...source.matchAll(/\.log\([^,()]+,\s*'([\w.-]+)'/g)].map(([, event]) => event);
+  assert.ok(logged.length > 80);
+  const missing = logged.filter((event) => !Object.hasOwn(LOG_EVENTS, event));
+  assert.deepEqual(missing, [], `add ${missing} to LOG_EVENTS in src/ports/log-events.ts`);
+  for (const [event, message] of Object.entries(LOG_EVENTS)) {
+    assert.match(message, /^[A-Z][^.|%]*\.$/, event);
+    assert.ok(source.includes(`'${event}'`), `nothing logs ${event}`);
+  }
+});
+
+manual('metrics.md has the log events, and the metrics that a node serves', async () => {
   const remedy = 'npm run build:tests && node dist/test/write-metrics-table.js';
   const page = await currentMetricsPage();
   assert.equal(readFileSync(METRICS_PAGE, 'utf8'), page, `it is out of date: ${remedy}`);

@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { N1_CERT, N1_KEY } from './live/certificates.ts';
+import { withLogEvents } from './log-events-table.ts';
 import { startNode } from './nodes.ts';
 
 export const METRICS_PAGE = new URL('../../src/docs/metrics.md', import.meta.url);
@@ -28,12 +29,12 @@ const scrape = async () => {
   }
 };
 
-/** The page as it should be: its text as it is, and a row for each of coterie's own metrics. */
+/** The page as it should be: its text as it is, and a row for each log event and each own metric. */
 export const currentMetricsPage = async () => {
   const metrics = (await scrape()).matchAll(/^# HELP (coterie_\w+) (.*)\n# TYPE \1 (\w+)$/gm);
   const rows = [...metrics].map(
     ([, name, help, type]) => `| \`${name}\` | ${type} | ${help.replaceAll('|', '\\|')} |\n`,
   );
   const [text] = readFileSync(METRICS_PAGE, 'utf8').split(HEAD);
-  return text + HEAD + rows.toSorted().join('');
+  return withLogEvents(text) + HEAD + rows.toSorted().join('');
 };

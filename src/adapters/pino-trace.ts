@@ -1,5 +1,7 @@
 /** Structured logs, one JSON object per line. */
 import { pino } from 'pino';
+import { LOG_EVENTS } from '../ports/log-events.ts';
+import type { LogEvent } from '../ports/log-events.ts';
 import type { LogLevel, LogLevels, LogThreshold, Trace } from '../ports/trace.ts';
 import { DroppedLines, outputTo, standardOutput } from './log-output.ts';
 import type { LogDestination } from './log-output.ts';
@@ -29,11 +31,11 @@ export const pinoTrace = (
     { level: 'debug', base },
     { write: (line) => (isTaken = output.write(line)) },
   );
-  const write = (at: LogLevel, fields: object): boolean => {
-    logger[at](fields);
+  const write = (at: LogLevel, event: LogEvent, facts: object): boolean => {
+    logger[at]({ event, ...facts }, LOG_EVENTS[event]);
     return isTaken;
   };
-  const dropped = new DroppedLines((lines) => write('warn', { event: 'log.dropped', lines }));
+  const dropped = new DroppedLines((lines) => write('warn', 'log.dropped', { lines }));
   const subjects = new Map<string, LogThreshold>();
   let general = level;
   const levels: LogLevels = {
@@ -52,7 +54,7 @@ export const pinoTrace = (
     log: (at, event, facts = {}) => {
       const narrower = subjects.size === 0 ? undefined : subjects.get(subjectOf(event, facts));
       if (RANKS[at] < RANKS[narrower ?? general]) return;
-      if (write(at, { event, ...facts })) return;
+      if (write(at, event, facts)) return;
       dropped.add();
       onDrop?.();
     },

@@ -1,33 +1,15 @@
+import type { LogEvent } from './log-events.ts';
+
 /** The log: structured facts, never value bytes; keys are escaped. */
 export type Trace = {
+  /** A new event needs its sentence in `log-events.ts`. */
   log(level: LogLevel, event: LogEvent, facts?: TraceFacts): void;
 };
-
-/** What events are about: each begins with one of these words. */
-export const EVENT_SUBJECTS = [
-  ...['admin', 'advertise', 'certificate', 'client-request', 'cluster', 'coordinator', 'delete'],
-  ...[
-    'disk',
-    'hint',
-    'log',
-    'node',
-    'partitions',
-    'peer',
-    'range',
-    'record',
-    'redis',
-    'request',
-    'scan',
-    'scrub',
-  ],
-  ...['security', 'stream', 'strong', 'tree'],
-] as const;
-export type LogEvent = `${(typeof EVENT_SUBJECTS)[number] | 'actor'}.${string}`;
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 /** Names that every line has anyway are forbidden: readers would keep only one of the two. */
 export type TraceFacts = { readonly [name: string]: unknown } & {
-  readonly [own in 'level' | 'time' | 'node' | 'event']?: never;
+  readonly [own in 'level' | 'time' | 'node' | 'event' | 'msg']?: never;
 };
 
 export type LogThreshold = LogLevel | 'silent';

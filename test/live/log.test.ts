@@ -30,6 +30,14 @@ const settledAt = async (options: NodeOptions): Promise<readonly Record<string, 
     .filter(({ event }) => event === 'cluster.settled');
 };
 
+log('each line ends with the sentence of its event', async () => {
+  const lines = [];
+  await using node = await startNode({ logTo: { write: (line) => lines.push(line) } });
+  await node.ready();
+  assert.match(lines[0], /"event":"node.starting",.*,"msg":"This node is starting\."}\n$/);
+  for (const line of lines) assert.match(line, /,"msg":"[^"]+"}\n$/);
+});
+
 log('a node warns of settings that its cluster has outgrown', async () => {
   const dataDir = join(dir, 'settled');
   const warned = async (asked: object): Promise<readonly unknown[]> =>

@@ -103,7 +103,7 @@ unread('a stream given as logTo does not grow without bound, and the status tell
   let log = '';
   logTo.on('data', (text: Buffer) => (log += text.toString()));
   await eventually('the count is logged', () => log.includes('log.dropped'));
-  assert.ok(log.includes(`"lines":${node.status().incidents.logLinesDropped}}`));
+  assert.ok(log.includes(`"lines":${node.status().incidents.logLinesDropped},`));
 });
 
 unread('a logTo that throws loses its lines and nothing else', async () => {

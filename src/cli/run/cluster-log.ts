@@ -35,20 +35,23 @@ export const fullLog: LineFormat = (id, line) => {
   return entry === undefined ? `${id.padEnd(4)} ${line}` : textOf(id, entry);
 };
 
-/** Shows warnings and errors at once and, after the cluster has started, what the user causes. */
+/**
+ * Shows warnings and errors at once and, after the cluster has started, what the user causes. Each
+ * line ends with the event's sentence.
+ */
 export const quietLog = (hasStarted: () => boolean): LineFormat => {
   /** Has `observer peer` for each peer that was reported down, since a first link is no recovery. */
   const down = new Set<string>();
   return (id, line) => {
     const entry = entryOf(line);
     if (entry === undefined) return fullLog(id, line);
-    const { level, event, peer } = entry;
+    const { level, event, peer, msg } = entry;
     if (event === 'peer.down') down.add(`${id} ${peer}`);
     const isShown =
       Number(level) >= WARN ||
       (event === 'peer.recovered' && down.delete(`${id} ${peer}`)) ||
       (hasStarted() && CAUSED_BY_USER.has(event));
-    return isShown ? textOf(id, entry) : undefined;
+    return isShown ? `${textOf(id, entry)}  ${msg}` : undefined;
   };
 };
 
@@ -64,7 +67,7 @@ const entryOf = (line: string): Entry | undefined => {
 const textOf = (id: string, { level, event, ...facts }: Entry): string => {
   const shown = Object.entries(facts)
     .filter(([name, value]) =>
-      name === 'node' ? value !== id : !['time', 'pid', 'hostname'].includes(name),
+      name === 'node' ? value !== id : !['time', 'pid', 'hostname', 'msg'].includes(name),
     )
     .map(([name, value]) => `${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`);
   const levelName = LEVEL_NAMES[String(level)] ?? '';

@@ -6,7 +6,7 @@ import { suite } from '../../suite.ts';
 const log = suite('the log of a local cluster');
 
 const line = (level, event, facts = {}) =>
-  JSON.stringify({ level, time: 1, node: 'n1', event, ...facts });
+  JSON.stringify({ level, time: 1, node: 'n1', event, ...facts, msg: 'A sentence.' });
 
 log('has the node, the level, the event and the facts', () => {
   const linked = line(30, 'peer.linked', { peer: 'n2', tries: [1] });
@@ -16,7 +16,7 @@ log('has the node, the level, the event and the facts', () => {
 
 log('shows warnings, errors and plain text before the banner', () => {
   const format = quietLog(() => false);
-  assert.match(format('n1', line(40, 'node.stalled')), /warn +node.stalled/);
+  assert.match(format('n1', line(40, 'node.stalled')), /warn +node.stalled +A sentence\.$/);
   assert.match(format('n1', line(50, 'disk.low')), /error disk.low/);
   assert.equal(format('n1', 'coterie: the port is in use'), 'n1   coterie: the port is in use');
   assert.equal(format('n1', line(30, 'node.serving')), undefined);

@@ -5,7 +5,7 @@
  */
 import { nodeMachine } from '../../../../actors/node.ts';
 import { parseChoice } from '../../../core/input/words.ts';
-import { EVENT_SUBJECTS } from '../../../ports/trace.ts';
+import { LOG_EVENTS } from '../../../ports/log-events.ts';
 import type { LogLevels } from '../../../ports/trace.ts';
 import { evictBytesProblem, impossibleIn } from './config-checks.ts';
 import { LIMITS } from './config.ts';
@@ -25,6 +25,10 @@ const LOG_LEVEL = 'logLevel';
 const SUBJECT_LEVEL = /^logLevel\.(.*)$/;
 /** The node's own moves are in the log under its name. */
 const { life: _, ...actors } = nodeMachine.states;
+/** The events of an actor have that actor as their subject. */
+const EVENT_SUBJECTS = Object.keys(LOG_EVENTS)
+  .map((event) => event.split('.')[0]!)
+  .filter((subject) => subject !== 'actor');
 const SUBJECTS = [...new Set([...EVENT_SUBJECTS, ...Object.keys(actors), 'exchange'])].sort();
 
 const RESTART_FOR_VALUES =
