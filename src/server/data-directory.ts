@@ -62,14 +62,14 @@ export const claimOf = (
   } = options;
   if (id !== undefined && seeds.length === 0 && !isListed(founders, id)) {
     const choice =
-      'list it to make it one of the first nodes, or give --seed to have it join later';
+      'add it to the list to make it a founder, or use --seed instead to join it later';
     throw new RangeError(`--bootstrap does not list ${id}: ${choice}`);
   }
   const listed = founders?.find((founder) => founder.id === id);
   if (listed !== undefined && site !== undefined && site !== siteOf(listed)) {
     throw new RangeError(
       `--site is ${site}, but --bootstrap puts ${id} in the site ${siteOf(listed)}: ` +
-        `leave --site out, or list the node as ${site}/${id} on all first nodes of a new cluster`,
+        `leave --site out, or list the node as ${site}/${id} on all founders of a new cluster`,
     );
   }
   const sitesWithN = Object.keys(siteN);
@@ -137,7 +137,7 @@ export const claimDataDirectory = (
   const stray = sitesWithN.find((name) => !sites.has(name));
   if (stray !== undefined) {
     throw new RangeError(
-      `--site-n names the site ${stray}, but the first nodes are in ${[...sites].join(', ')}`,
+      `--site-n names the site ${stray}, but the founders are in ${[...sites].join(', ')}`,
     );
   }
   return { id, founders: first };

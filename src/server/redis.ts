@@ -18,14 +18,16 @@ export type RedisListener = {
   close(): Promise<void>;
 };
 
-const OPEN_DOOR = 'anyone could read and write through the Redis port: give tokensFile';
+const OPEN_DOOR = 'anyone can read and write through the Redis port: set tokensFile';
 
 /** Where to listen, if at all. Throws RangeError for an address that strangers could use. */
 export const redisAddressOf = (options: NodeOptions): HostAndPort | undefined => {
   if (options.redis === undefined || options.redis === 'off') return undefined;
   const address = parseListen(options.redis, 'redis');
   if (options.insecure === true || isGuarded(address, options.security?.tokensFile)) return address;
-  throw new RangeError(`redis: beyond loopback on ${address.host} ${OPEN_DOOR}; or say insecure`);
+  throw new RangeError(
+    `refusing to open the Redis port on ${address.host} without authentication. Set tokensFile, or pass --insecure.`,
+  );
 };
 
 /** Throws RangeError for a setting that would have no effect. */

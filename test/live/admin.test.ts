@@ -78,7 +78,7 @@ admin('a founder is ready once it has met a write quorum, and stays so without i
       const answer = await fetch(`${base}/readyz`);
       return `${answer.status} ${await answer.text()}`;
     };
-    const alone = '503 no write quorum yet: it must reach 1 more of the nodes\n';
+    const alone = '503 no write quorum yet: this node must reach 1 more of its peers\n';
     await eventually('it has joined', async () => !(await readiness()).includes('joining'));
     assert.equal(await readiness(), alone);
     assert.equal((await fetch(`${base}/startupz`)).status, 200);

@@ -254,13 +254,13 @@ live('a number that is none is told with its option', async () => {
 
 live('a node that the founders do not list is told what it may do', async () => {
   const start = ['start', '--data', 'x', '--bootstrap', 'b,c'];
-  assert.match((await cli([...start, '--id', 'a'])).stderr, /does not list a: .* give --seed/);
+  assert.match((await cli([...start, '--id', 'a'])).stderr, /does not list a: .* use --seed/);
   assert.match((await cli(start)).stderr, /give --id/);
 });
 
 live('a founder whose zone was changed later is not told to change the list', async () => {
   const start = ['start', '--data', 'x', '--id', 'b', '--bootstrap', 'b,c', '--zone', 'r2'];
-  assert.match((await cli(start)).stderr, /in a running one leave both out/);
+  assert.match((await cli(start)).stderr, /In a running cluster, remove both flags/);
 });
 
 live(

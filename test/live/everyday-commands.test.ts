@@ -140,7 +140,7 @@ commands('--parts takes and prints sort keys, and hints lead to it', async () =>
     await db.put(['chat', sortKey(new Date(`2026-12-${day}`), 'al')], day);
   await says('get chat', 1, '', /^coterie: chat is a group: coterie range.*\n$/);
   await says('get chat --json', 1, /"state":"never-seen"/, /is a group/);
-  await says('del chat', 0, /^applied/, /is a group, and its rows stay/);
+  await says('del chat', 0, /^applied/, /is a group, and its rows were not deleted/);
   const atTerminal = launch(['range', 'chat', '--url', node.url], { execArgv: AS_TERMINAL });
   await atTerminal.exited;
   assert.match(atTerminal.log(), /--parts prints these sort keys/);

@@ -48,7 +48,7 @@ eviction('doubtful options are warnings', async () => {
   await withNode(cacheOf(2 ** 50, { strong: ['cache:lock:'] }), async ({ node, logs }) => {
     await eventually('a warning', () => logs('keys under cache:lock: are strong'));
     assert.ok(logs('the cache may fill the disk'));
-    assert.match(node.status().notes.join(), /lower the limit to/);
+    assert.match(node.status().notes.join(), /Lower the limit to/);
   });
   await withNode(cacheOf(MiB, { defaults: [] }), async ({ redis, logs }) => {
     assert.ok(logs('replica.evictBytes is ignored'));

@@ -80,7 +80,7 @@ membership('a change asks for its plan, and is made once', async () => {
   await limitStreamsTo('4KiB');
   const joined = await cli(['node', 'join', 'n4', '--plan', plan.digest], cluster.urlOf('n1'));
   assert.equal(joined.code, 0, joined.stderr);
-  assert.match(joined.stdout, /follow the moves/);
+  assert.match(joined.stdout, /follow the rebalancing/);
   const again = await cli(['node', 'join', 'n4', '--yes'], cluster.urlOf('n1'));
   assert.match(again.stdout, /nothing to change/);
 });

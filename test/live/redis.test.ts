@@ -292,7 +292,7 @@ redis('an unsupported command is named, with the page that lists the others', as
 
 redis('beyond loopback the port needs tokens, or the option insecure', () => {
   const options = { redis: '0.0.0.0:0' };
-  assert.throws(() => redisAddressOf(options), /beyond loopback/);
+  assert.throws(() => redisAddressOf(options), /Redis port on .* without authentication/);
   for (const guard of [{ insecure: true }, { security: { tokensFile: 'tokens' } }]) {
     assert.equal(redisAddressOf({ ...options, ...guard }).host, '0.0.0.0');
   }

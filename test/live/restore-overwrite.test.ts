@@ -102,7 +102,7 @@ overwrites('the plan names databases and strong keys, and changes nothing', asyn
   const databases = `${keys.length - 2} in database 0, 2 in database 3, 1 in database 15`;
   assert.match(stdout, new RegExp(`^would replace ${keys.length + 1} keys .*: ${databases}\n`));
   assert.match(stdout, /4 strong keys.*\n {2}"user:42:lock:put" in database 3\n {2}user:42:lock:/);
-  assert.match(stdout, /left alone: 2 keys/);
+  assert.match(stdout, /not changed: 2 keys/);
   const plan = JSON.parse((await overwrite('--db', '15', '--json')).stdout);
   assert.deepEqual([plan.written, plan.databases], [false, [{ database: 15, keys: 1 }]]);
   assert.deepEqual(await pictureOf(db, keys), before[0]);
@@ -147,7 +147,7 @@ overwrites("a prefix's defaults neither add a lifetime nor undo a logout", async
   for (const key of lasting) await db.delete(key);
   await db.put('session:1', 'logged in again');
   const args = ['--prefix', 'cache:', '--key', 'session:1', '--overwrite', '--yes'];
-  assert.match((await restore(...args)).stdout, /^replaced 3 keys.*\nleft alone: 1 key /);
+  assert.match((await restore(...args)).stdout, /^replaced 3 keys.*\nnot changed: 1 key /);
   for (const { count, expiresAtMs } of await pictureOf(db, lasting)) {
     assert.deepEqual([count, expiresAtMs], [1, undefined]);
   }

@@ -519,12 +519,12 @@ security(
     const secretFile = file(SECRET);
     const begin = ['start', '--data', join(dir, 'open'), '--listen', '0.0.0.0:0'];
     for (const [flags, missing] of [
-      [[], /could join as a node.*could read and write/],
-      [['--secret-file', secretFile], /could read and write: give tokensFile/],
-      [['--tokens-file', tokensFile], /could join as a node: give secretFile or tls\.ca/],
+      [[], /without authentication\. Set secretFile .* and tokensFile, or pass --insecure/],
+      [['--secret-file', secretFile], /Set tokensFile, or/],
+      [['--tokens-file', tokensFile], /Set secretFile \(or tls\.ca\), or/],
       [
         ['--tls-cert', file(N1_CERT), '--tls-key', file(N1_KEY), '--tokens-file', tokensFile],
-        /join/,
+        /Set secretFile/,
       ],
     ] as const) {
       const { code, stderr } = await cli([...begin, ...flags]);

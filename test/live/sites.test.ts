@@ -50,7 +50,7 @@ sites('a node keeps the site that it was founded in, and says which setting disa
       [{ bootstrap: 'eu/a,EU/b' }, /the sites eu and EU: use one spelling/],
       [{ siteN: { eu: 17 } }, /siteN: expected a list such as eu=3,us=2/],
       [{ siteN: 'eu=1,eu=2' }, /each site once/],
-      [{ site: 'eu', siteN: { us: 2 } }, /names the site us, but the first nodes are in eu/],
+      [{ site: 'eu', siteN: { us: 2 } }, /names the site us, but the founders are in eu/],
     ]) {
       await assert.rejects(start('a', options), { name: 'RangeError', message });
     }

@@ -66,7 +66,7 @@ typed('the command changes and prints counters, sets and maps', async () => {
   const { type, fields } = JSON.parse((await run('map list g --sort m --json')).stdout);
   assert.deepEqual([type, fields], ['map', { age: '9', name: 'Ann' }]);
   await prints('range g', 'm\t(map)\tage=9\tname=Ann\n');
-  assert.match((await run('explain s')).stdout, /set of 2 members in \d+ B/);
+  assert.match((await run('explain s')).stdout, /set of 2 members \(\d+ B/);
   const wrong = await run('map list s');
   assert.deepEqual([wrong.code, wrong.stdout], [3, '']);
   assert.match(wrong.stderr, /WRONG_TYPE \(refused\): this key holds a set, not a map/);

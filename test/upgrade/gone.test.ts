@@ -21,7 +21,7 @@ gone(`${commit} obeys it, and its node that returns stops`, () =>
 
     const atRelease = await remove(urls[1], 'n3', '--yes');
     assert.equal(atRelease.code, 3);
-    assert.match(atRelease.stderr, /nothing was changed: .* upgraded/);
+    assert.match(atRelease.stderr, /nothing was changed, .* upgraded/);
     assert.match((await remove(urls[0], 'n9', '--yes')).stderr, /there is no member n9/);
     assert.match((await remove(urls[0], 'n1', '--yes')).stderr, /ask a member that stays/);
     const asked = await remove(urls[0], 'n3');

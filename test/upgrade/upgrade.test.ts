@@ -127,7 +127,10 @@ upgrade(`${commit}: an upgrade, a rollback, an upgrade and a second site fail no
     await using first = old.connect(urls);
     await writeSample(first, old);
     const { cluster } = await first.status();
-    assert.match((await run('node', 'set-n', '2', '--site=us', '--yes')).stderr, /knows no sites/);
+    assert.match(
+      (await run('node', 'set-n', '2', '--site=us', '--yes')).stderr,
+      /runs a release without sites/,
+    );
     const loads = [loadOn(old.connect(urls), 'old'), loadOn(current.connect(urls), 'new')];
     let ends, far;
     try {

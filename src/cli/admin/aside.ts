@@ -27,7 +27,10 @@ export const addAsideCommand = (node: Command): void => {
 const order = async (client: Client, node: string, end: boolean): Promise<Ordered> => {
   const { nodes } = await statusOf(client);
   if (!nodes.some(({ id }) => id === node))
-    throw new CommandFailure(`${node} is not a member: coterie status lists them`, EXIT.refused);
+    throw new CommandFailure(
+      `${node} is not a member of the cluster. \`coterie status\` lists the members.`,
+      EXIT.refused,
+    );
   const relayed = await ask<Relayed>(client, 'relay', {
     node,
     command: 'node.aside',
@@ -42,6 +45,7 @@ const order = async (client: Client, node: string, end: boolean): Promise<Ordere
 };
 
 const textOf = ({ node, isAside, wasAside }: Ordered): string => {
-  if (isAside) return `${node} steps aside, until it restarts or you repeat this with --end`;
-  return wasAside ? `${node} comes back` : `${node} was not aside`;
+  if (isAside)
+    return `${node} steps aside, so requests avoid it. To undo this, repeat the command with --end, or restart ${node}.`;
+  return wasAside ? `${node} returns to normal service` : `${node} was not aside`;
 };

@@ -29,7 +29,7 @@ export const expiryOf = (given: string, nowMs: number): string => {
 const timeOf = (text: string): number => {
   const readings = swappedDate(text);
   if (readings !== undefined) {
-    throw new RangeError(`that may be ${readings.join(' or ')}: write the one you mean`);
+    throw new RangeError(`that may be ${readings.join(' or ')}. Write the one that you mean.`);
   }
   if (/^\d{4}(-\d\d)?$/.test(text)) return Date.parse(text);
   const [date, first, second, year] = YEAR_LAST.exec(text) ?? [];

@@ -203,7 +203,7 @@ const requestsText = (found: readonly Explained[]): string => {
   const note =
     deaf.length === 0
       ? ''
-      : `requests are not recorded on ${deaf.join(', ')}: that needs --admin\n`;
+      : `requests are not recorded on ${deaf.join(', ')}. To record them, start each node with --admin.\n`;
   if (rows.length === 0)
     return deaf.length === found.length ? note : `no slow, failed or recorded request\n${note}`;
   return (
@@ -215,10 +215,10 @@ const requestsText = (found: readonly Explained[]): string => {
 const siblingsText = (siblings: NonNullable<Explained['record']>['siblings']): string =>
   siblings
     .map(({ actor, n, kind, bytes, typed, expiresAt }) => {
-      const what = typed === undefined ? `${bytes} B` : `${typed} in ${bytes} B`;
+      const what = typed === undefined ? `${bytes} B` : `${typed} (${bytes} B with metadata)`;
       // A deleted typed key has the expiry 0.
       const expiry = expiresAt ? ` (${expiryText(expiresAt)})` : '';
-      return `${kind === 'value' ? what : kind} by ${dotText({ actor, n })}${expiry}`;
+      return `${kind === 'value' ? what : kind}, version ${dotText({ actor, n })}${expiry}`;
     })
     .join(', ');
 

@@ -95,7 +95,7 @@ export const addFaultCommand = (program: Command): void => {
           async (client) => ask<Shown>(client, 'fault.apply', { fault: faultOf(said) }),
           (shown) =>
             shown.node === said
-              ? `${said} answered before it took effect: ask another node\n`
+              ? `${said} answered before the fault took effect. To check the result, ask another node.\n`
               : textOf(shown),
         ),
       );

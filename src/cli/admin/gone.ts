@@ -11,13 +11,13 @@ import { isPassing } from './status-wait.ts';
 const POLL_MS = 500;
 
 export const whatIsGivenUp = (node: string): string =>
-  `--gone gives up for good the writes that only ${node} holds, such as those it took while it ` +
-  'was cut off or with w = 1. If it starts again, the others refuse it and all its data.';
+  `--gone gives up for good the writes that only ${node} holds, such as writes with w = 1 or ` +
+  `during a network partition. If ${node} starts again, the other nodes refuse it and its data.`;
 
 export const goneText = (node: string, state: GoneResult['state']): string =>
   state === 'left'
-    ? `${node} has handed over its data and left: nothing was given up`
-    : `${node} is gone: the purging of deleted keys no longer waits for it`;
+    ? `${node} has already handed over its data and left, so nothing was given up`
+    : `${node} is gone for good. Deleted keys can now be purged without it.`;
 
 /** Returns the state of the removal of `node`. Throws if the asked node cannot declare it gone. */
 export const removalOf = async (client: Client, node: string): Promise<GoneResult['state']> => {
@@ -26,7 +26,7 @@ export const removalOf = async (client: Client, node: string): Promise<GoneResul
   } catch (error) {
     if (!(error instanceof CoterieError) || !('commands' in error.details)) throw error;
     throw new CommandFailure(
-      'nothing was changed: the release of this node lacks --gone; ask an upgraded one with --url',
+      'nothing was changed, because this node is too old for --gone. Name an upgraded node with --url.',
       EXIT.refused,
     );
   }

@@ -115,7 +115,9 @@ const add = (flags: Flags): void => {
   }
   if (json === true) return print(shown(entry));
   process.stdout.write(
-    printable(`${name} may sign with the key ${keyIdOf(entry)}; nodes reload the file on SIGHUP\n`),
+    printable(
+      `${name} may sign with the key ${keyIdOf(entry)}. Send SIGHUP to each node to reload the file.\n`,
+    ),
   );
 };
 
@@ -139,5 +141,6 @@ const remove = (which: string, { file, json }: Flags): void => {
   if (gone.length === 0) throw new CommandFailure(`no issuer ${which} in ${file}`, EXIT.notFound);
   saveFile(file, { ...content, issuers: issuers.filter((entry) => !gone.includes(entry)) });
   if (json === true) print(gone.map(shown));
-  else process.stdout.write(`${gone.length} removed; nodes reload the file on SIGHUP\n`);
+  else
+    process.stdout.write(`${gone.length} removed. Send SIGHUP to each node to reload the file.\n`);
 };

@@ -136,7 +136,7 @@ export const fromNodes = async <T extends { readonly node: string }>(
       if (!(error instanceof CoterieError) || !('commands' in error.details)) throw error;
       throw new CoterieError(
         'UNSUPPORTED_VERSION',
-        'this node runs a release without this command: upgrade it',
+        'this node runs a release without this command. Upgrade the node.',
       );
     });
   if (flags.everyNode === true) {

@@ -83,7 +83,7 @@ const run = async (client: Client, flags: RepairFlags): Promise<void> => {
     now = await repairOf(client);
     if (now.node !== begun.node || now.run?.run !== begun.run?.run) {
       throw new CommandFailure(
-        `${begun.node} no longer knows of this repair: it restarted, or another was started`,
+        `${begun.node} lost track of this repair, because the node restarted or another repair began. Run the command again.`,
         EXIT.unknown,
       );
     }
@@ -97,7 +97,7 @@ const run = async (client: Client, flags: RepairFlags): Promise<void> => {
 };
 
 const withinText = ({ node, site }: RepairStatus): string =>
-  `${node} is compared with the other replicas in the site ${site}; sites catch up with each other by themselves`;
+  `${node} is compared only with the replicas in the site ${site}. Sites catch up with each other automatically.`;
 
 const repairOf = (client: Client): Promise<RepairStatus> => ask(client, 'repair.status');
 

@@ -11,7 +11,9 @@ export const rolesOf = (given: string): readonly string[] => {
   if (at === -1) return parseList(given)!.map((name) => parseGrant(name).role);
   const typed = given.slice(at + 1);
   if (SECOND_ROLE.test(given)) {
-    throw new RangeError(`${given} may be one role or several: give --role once for each`);
+    throw new RangeError(
+      `${given} could mean one role or several. Pass --role once for each role.`,
+    );
   }
   const prefix = typed.replace(/\*+$/, '');
   const role = `${parseGrant(`${given.slice(0, at)}:${prefix}`).role}:${prefix}`;

@@ -56,7 +56,7 @@ const show = (name: string, flags: ConnectionFlags): Promise<void> =>
     if (records.length === 0) {
       refuseSilence(answers);
       throw new CommandFailure(
-        `no node has a story ${name}: a node keeps only its last few hundred, and only while its inspector is on`,
+        `no node has a story ${name}. A node keeps only its last few hundred stories, and only if it runs with --admin.`,
         EXIT.notFound,
       );
     }

@@ -40,7 +40,7 @@ export const recoveryText = ({ shards, waitingFor, recovered }: Recovery): strin
   }
   if (waitingFor.length > 0) {
     lines.push(
-      `no answer from ${names(waitingFor)}, where the latest writes may be, so those partitions are left alone.`,
+      `no answer from ${names(waitingFor)}, which may hold the latest writes. Their partitions are not recovered.`,
       'Start these nodes, or if they are lost for good, run `coterie node remove` first.',
     );
   }
@@ -68,9 +68,9 @@ export const acceptorTexts = (
     return [acceptor, STANDINGS[standing], acceptedText(report)];
   });
   return [
-    `a strong key: home site ${latest.site}, epoch ${latest.epoch}; the first acceptor in reach proposes`,
+    `a strong key: home site ${latest.site}, epoch ${latest.epoch}. The first reachable acceptor coordinates its requests.`,
     tableText(['ACCEPTOR', 'STATE', 'LAST ACCEPTED'], rows).trimEnd(),
-    'its agreed state as published for ranges, watches and backups:',
+    'the replicas of its agreed value, which ranges, watches and backups read:',
   ];
 };
 

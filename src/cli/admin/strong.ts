@@ -93,7 +93,7 @@ const refuseWithoutAcceptors = async (client: Client): Promise<void> => {
   const { noAcceptorsYet } = await ask<StrongStatus>(client, 'strong.status');
   if (noAcceptorsYet === undefined) return;
   throw new CommandFailure(
-    `strong keys have no acceptors yet: ${noAcceptorsYet}; run it again`,
+    `strong keys have no acceptors yet: ${noAcceptorsYet}. Run the command again later.`,
     EXIT.unknown,
   );
 };
@@ -105,7 +105,7 @@ const recover = async (client: Client, flags: RecoverFlags): Promise<void> => {
   if (flags.json === true) print(recovery);
   else process.stdout.write(printable(recoveryText(recovery)));
   if (recovery.shards.length > 0 && !recovery.recovered) {
-    throw new CommandFailure('nothing was changed: to go on, add --yes', EXIT.refused);
+    throw new CommandFailure('nothing was changed: to go ahead, add --yes', EXIT.refused);
   }
   if (recovery.waitingFor.length > 0) throw new CommandFailure('', EXIT.refused);
 };

@@ -139,7 +139,8 @@ const remove = (which: string, { file, json }: Flags): void => {
   if (gone.length === 0) throw new CommandFailure(`no token ${which} in ${file}`, EXIT.notFound);
   saveFile(file, { ...content, tokens: entries.filter((entry) => !fits(entry)) });
   if (json === true) print(gone);
-  else process.stdout.write(`${gone.length} removed; nodes reload the file on SIGHUP\n`);
+  else
+    process.stdout.write(`${gone.length} removed. Send SIGHUP to each node to reload the file.\n`);
 };
 
 /** The errors of `signToken` begin with its own names for what these flags give. */

@@ -10,7 +10,7 @@ export const filledSiteOf = async (client: Client): Promise<string | undefined> 
   const { site, unfilled } = await ask<RingShown>(client, 'ring.show');
   if (unfilled !== true) return site;
   throw new CommandFailure(
-    `the site ${site} is still being filled: ask a node of another site, or wait for coterie transfers --watch to end`,
+    `the site ${site} is still being filled. Ask a node of another site, or wait until coterie transfers --watch ends.`,
     EXIT.refused,
   );
 };

@@ -82,7 +82,7 @@ const report = (
   process.stdout.write(printable(`${records} records, ${bytesText(bytes)} in ${dir}\n`));
   if (site !== undefined) {
     process.stdout.write(
-      `read from the site ${site}: writes that had not reached it yet are missing\n`,
+      `read from the site ${site}: the backup lacks any writes that had not reached that site yet\n`,
     );
   }
   if (skipped.length > 0) {

@@ -95,7 +95,7 @@ export class Copier {
   #keep({ file, features, silent }: PartitionCopy): void {
     if (!file.complete && !this.#acceptsPartial) {
       throw new CommandFailure(
-        `too few owners of partition ${file.partition} answered with a complete copy, so writes may be missing and the backup was not finished; --partial accepts an incomplete backup`,
+        `too few owners of partition ${file.partition} answered with a complete copy, so the backup was not finished. Start the missing nodes, or add --partial to accept a backup that may lack writes.`,
         EXIT.refused,
       );
     }

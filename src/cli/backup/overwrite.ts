@@ -207,7 +207,7 @@ const linesOf = (tally: Tally, isPlan: boolean, takenAt: string): readonly strin
   }
   if (leftAlone > 0) {
     lines.push(
-      `left alone: ${counted(leftAlone, 'key')} that the backup holds as deleted or expired`,
+      `not changed: ${counted(leftAlone, 'key')} that the backup holds as deleted or expired`,
     );
   }
   return lines;

@@ -64,12 +64,12 @@ export const mergeBackup = async (
       `${count} records merged${where}; each is on the disks of a write quorum${others}`,
       ...missed.map(
         (each) =>
-          `${each.node} missed ${counted(each.records, 'record')} (${each.reason}): \`coterie status --wait\` ends once it has caught up`,
+          `${each.node} missed ${counted(each.records, 'record')} (${each.reason}). \`coterie status --wait\` returns when it has caught up.`,
       ),
       newer > 0 &&
-        `${counted(newer, 'key')} had newer writes or deletes, which the merge keeps: to put the backup's values back, use --overwrite with --prefix, --key or --db`,
+        `${counted(newer, 'key')} had newer writes or deletes, which were kept. To restore the backup's values instead, use --overwrite with --prefix, --key or --db`,
       hasStrong &&
-        'strong keys were written only where they had no value: --overwrite replaces the others',
+        'strong keys that already had a value were kept. To replace them, use --overwrite.',
       ...source.lines(),
     ];
     process.stdout.write(printable(`${lines.filter((line) => line !== false).join('\n')}\n`));

@@ -119,7 +119,7 @@ export class RestoreNodes {
   /** The node, or why it cannot be asked. */
   async #connect(id: string, known: Status | undefined): Promise<RestoreNode | string> {
     const status = known ?? (await this.askAny(statusOf));
-    if (status === undefined) return this.problemOf(id) ?? 'no node tells its address';
+    if (status === undefined) return this.problemOf(id) ?? 'its address is not known';
     const node = status.nodes.find((each) => each.id === id);
     if (node === undefined || node.state === 'removed') return 'no member any more';
     if (node.health === 'down') return 'down';

@@ -93,7 +93,7 @@ export class RestoreSource {
     const unnamed = this.#refused - this.#refusals.length;
     return [
       absent > 0 &&
-        `the backup holds only ${partitions - absent} of ${partitions} partitions: the keys of the others are not in it`,
+        `the backup holds only ${partitions - absent} of ${partitions} partitions, and lacks the keys of the others`,
       incomplete > 0 &&
         `the backup was taken with --partial: it may lack writes in ${counted(incomplete, 'partition')}`,
       ...skippedLines(this.manifest),

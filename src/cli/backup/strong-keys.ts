@@ -55,7 +55,7 @@ export const prepareStrongKeys = async (
     await sleep(POLL_MS);
   }
   throw new CommandFailure(
-    'nothing was restored, since not all nodes have learnt the new floor for tokens: see `coterie status --every-node`',
+    'nothing was restored, because some nodes did not confirm the new minimum for fencing tokens. Check `coterie status --every-node`, and try again.',
     EXIT.refused,
   );
 };

@@ -231,7 +231,7 @@ const contextFrom = (text: string): Uint8Array => {
 };
 
 export const takenAsTyped = (text: string): string =>
-  `${text} was taken as typed; for the key that scan prints like this, add --escaped`;
+  `${text} was taken as typed. If you copied this key from the output of scan, add --escaped.`;
 
 /** Reads the key as typed. If that holds nothing, the key that `scan` prints like it answers. */
 const readKey = async (client: Client, text: string, flags: DataFlags): Promise<Values> => {
@@ -321,7 +321,7 @@ export const printRead = (
   if (flags.raw === true && read.values.length > 1) {
     throw new CommandFailure(
       `${key} has ${read.values.length} siblings, and --raw prints one value: ` +
-        'get them with --json, and put the one to keep with --context',
+        'get them with --json, and put the value to keep with --context',
       EXIT.refused,
     );
   }
@@ -333,11 +333,14 @@ export const printRead = (
       if (flags.raw !== true) process.stdout.write('\n');
     }
     if (read.values.length > 1) {
-      process.stderr.write(`${read.values.length} siblings: merge them and put with --context\n`);
+      process.stderr.write(
+        `${read.values.length} siblings (concurrent values): merge them, and put the result with --context\n`,
+      );
     }
   }
   if (read.expiresAtMs !== undefined && flags.json !== true) note(expiryText(read.expiresAtMs));
-  if (read.state !== 'found') throw new CommandFailure(`${key}: ${read.state}`, EXIT.notFound);
+  if (read.state !== 'found')
+    throw new CommandFailure(`${key}: not found (${read.state})`, EXIT.notFound);
 };
 
 export const write = async (flags: DataFlags, applying: Promise<Applied>): Promise<void> => {
@@ -372,7 +375,7 @@ export const failure = (error: CoterieError, flags: ConnectionFlags): CommandFai
 
 const adviceOn = ({ code }: CoterieError, flags: ConnectionFlags): string | undefined =>
   code === 'UNREACHABLE' && urlsOf(flags).join() === DEFAULT_URL
-    ? 'if another node runs, name it, as in --url ws://127.0.0.1:7401'
+    ? 'start a node, or name a running one, as in --url ws://127.0.0.1:7401'
     : undefined;
 
 /** Mistakes in the command itself. */

@@ -131,13 +131,15 @@ const report = (
   if (flags.json === true) print({ ...matches, deleted, failed, code: error?.code });
   else if (isPlan) process.stdout.write(`would delete ${counted(keys, 'key')}\n`);
   else process.stdout.write(`deleted ${counted(deleted, 'key')}\n`);
-  if (strong > 0) note(`--prefix spares ${counted(strong, 'strong key')}: delete each by its name`);
-  if (groups > 0) note(`--prefix spares ${counted(groups, 'group')}: delete --sort deletes a row`);
+  if (strong > 0)
+    note(`--prefix skips ${counted(strong, 'strong key')}. Delete each one by its name.`);
+  if (groups > 0)
+    note(`--prefix skips ${counted(groups, 'group')}. To delete a row, use delete --sort.`);
   if (error !== undefined) {
     const { message, exitCode } = failure(error, { ...flags, json: false });
     const untried = Math.max(0, keys - deleted - failed);
     note(
-      `of ${counted(keys, 'key')}, ${failed} failed and ${untried} were not tried; you can run it again`,
+      `of ${counted(keys, 'key')}, ${failed} failed and ${untried} were not tried. It is safe to run the command again.`,
     );
     throw new CommandFailure(`the first error: ${message}`, deleted > 0 ? EXIT.unknown : exitCode);
   }

@@ -52,7 +52,7 @@ const deleteKey = async (text: string, flags: DataFlags): Promise<void> => {
     const wasAbsent = await isAbsent(client, key, flags);
     await write(flags, client.delete(key, options));
     if (await isGroup(client, text, flags)) {
-      note(`${text} is a group, and its rows stay: delete --sort deletes one`);
+      note(`${text} is a group, and its rows were not deleted. To delete a row, add --sort.`);
     } else if (wasAbsent) {
       const advice = text.includes('*')
         ? '; a key is not a pattern, but --prefix deletes many'

@@ -33,7 +33,7 @@ const bytesOf = async (input: AsyncIterable<Buffer>): Promise<Uint8Array> => {
   for await (const chunk of input) {
     length += chunk.length;
     if (length > BYTES_MAX) {
-      throw new RangeError(`more than ${bytesText(BYTES_MAX)}, which no node takes as one value`);
+      throw new RangeError(`more than ${bytesText(BYTES_MAX)}, which is too large for one value`);
     }
     chunks.push(chunk);
   }

@@ -74,7 +74,7 @@ const printLines = async (client: Client, key: string, flags: WatchFlags): Promi
   for await (const { json, text, degraded } of linesOf(client, key, flags, options)) {
     isInterrupted = false;
     if (degraded === true && !wasDegraded) {
-      note('degraded: too few owners are in reach, so newer writes may be missing');
+      note('degraded: too few owners are reachable, so newer writes may be missing');
     }
     wasDegraded = degraded ?? wasDegraded;
     if (flags.json === true) print(json);

@@ -8,7 +8,7 @@ const PROBE_MS = 1000;
 
 const wrongPort = (url: string): Error =>
   usage(
-    `${url} is a Redis port; --url takes the node's other port, that of --listen, such as ws://127.0.0.1:7400`,
+    `${url} is a Redis port. --url takes the node's client port (--listen), such as ws://127.0.0.1:7400`,
   );
 
 /** Throws a usage failure if `urls` has a `redis://` address. */

@@ -112,7 +112,7 @@ const runCluster = async (given: ClusterFlags): Promise<void> => {
   if (memory !== undefined) asUsage(() => parsed(setting, memory, '--memory'));
   const log = standardOutput('stderr');
   const dropped = new DroppedLines((lines) =>
-    log.write(`coterie: ${lines} lines of this log were dropped, since it was not read\n`),
+    log.write(`coterie: ${lines} lines of this log were dropped, because its reader fell behind\n`),
   );
   let hasStarted = false;
   const isQuiet = flags.logLevel === undefined && process.stderr.isTTY;
@@ -243,7 +243,7 @@ const announce = (seats: readonly Member[], { json }: ClusterFlags): void => {
       `  ${me} get greeting --url ${nodes.at(-1)!.url}`,
       `  ${me} status --url ${url}`,
       `  redis-cli -u ${nodes[0]!.redis} incr visits`,
-      'Ctrl-C stops it; the data stays.',
+      'Ctrl-C stops the cluster, and keeps its data.',
       '',
     ].join('\n'),
   );

@@ -153,8 +153,8 @@ const checkOwnEntry = (
     const inSite = own.site === undefined ? '' : `${own.site}/`;
     const wanted = `${inSite}${own.id}@${zone ?? own.zone}*${weight ?? own.weight}`;
     throw usage(
-      `--zone and --weight disagree with --bootstrap: list this node as ${wanted} on all first nodes ` +
-        'of a new cluster; in a running one leave both out, and change them by `coterie node`',
+      `--zone and --weight disagree with --bootstrap. For a new cluster, list this node as ${wanted} ` +
+        'on all founders. In a running cluster, remove both flags and use `coterie node`.',
     );
   }
 };

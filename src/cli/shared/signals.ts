@@ -54,7 +54,7 @@ export const onStopSignals = (first: Handler, again?: Handler): (() => void) => 
 export const finishingKeys = async <T>(task: (stop: AbortSignal) => Promise<T>): Promise<T> => {
   const stopper = new AbortController();
   const release = onStopSignals((name) => {
-    note('finishing the keys that are begun; a second signal quits at once');
+    note('finishing the keys in flight; a second signal quits at once');
     stopper.abort(new CoterieError('CANCELLED', `stopped by ${name}`, { outcome: 'unknown' }));
   });
   // After a signal the handlers stay, since its duplicate may still come.

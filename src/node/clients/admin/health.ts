@@ -40,7 +40,7 @@ const readiness = ({ state, status, missingForQuorum, siteRefusal }: HealthParts
   const missing = missingForQuorum();
   return missing === 0
     ? yes
-    : no(`no write quorum yet: it must reach ${missing} more of the nodes`);
+    : no(`no write quorum yet: this node must reach ${missing} more of its peers`);
 };
 
 const text = (status: number, body: string): PageReply => ({

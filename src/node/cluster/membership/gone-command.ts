@@ -66,7 +66,7 @@ export class GoneCommand {
   #obstaclesTo(node: NodeId): readonly string[] {
     const { self, config, clock, peers, state, status } = this.#dependencies;
     if (peers.isInReach(node))
-      return [`${node} is still connected: if it runs, it hands over what it holds`];
+      return [`${node} is still connected, and may be handing over its data`];
     const nowMs = clock.monotonicMs();
     const absentMs = nowMs - (this.#absentSinceMs.get(node) ?? nowMs);
     const { nodes, sites, incomplete, votes } = status();

@@ -144,13 +144,13 @@ const issue = (
   if (digest === undefined ? yes !== true : digest !== plan.digest) {
     const message =
       digest === undefined
-        ? 'a change of membership asks for the digest of its plan, or yes'
-        : `the cluster has changed since that plan was made: its digest is ${plan.digest} now`;
+        ? 'a change of membership needs confirmation: pass the digest of its plan, or yes'
+        : `the cluster has changed since that plan was made. Review the new plan, whose digest is ${plan.digest}`;
     throw new CoterieError('CONDITION_NOT_MET', message, { digest: plan.digest });
   }
   const absence = digest === undefined ? absenceIn(change, isUpFor(parts)) : undefined;
   if (absence !== undefined) {
-    const message = `${absence}, or give the digest of the plan: ${plan.digest}`;
+    const message = `${absence}. To go ahead anyway, add --plan ${plan.digest}`;
     throw new CoterieError('CONDITION_NOT_MET', message, { digest: plan.digest });
   }
   const event = parts.map.eventOf(change);

@@ -84,7 +84,10 @@ export const absenceIn = (
   isUp: PlanFacts['isUp'],
 ): string | undefined => {
   const absent = comersIn(change).find((node) => !isUp(node));
-  return absent && `${absent} has not been seen: start it with a --seed of this cluster first`;
+  return (
+    absent &&
+    `${absent} has not been seen by the cluster. Start it first, with a member's address as --seed`
+  );
 };
 
 /** The nodes that `change` lets in. */
@@ -132,17 +135,23 @@ const warningsOf = (
     return new Set(found).size < Math.min(zones, found.length);
   }).length;
   const warnings: string[] = [
-    members.length < n ? `${members.length} nodes for N = ${n}: fewer copies than asked for` : '',
-    zones > 1 && zones < copies ? `${zones} zones for N = ${n}: some zones hold two copies` : '',
-    doubled > 0 && zones >= copies ? `${doubled} partitions have two copies in one zone` : '',
+    members.length < n
+      ? `${members.length} nodes for N = ${n}: each key has fewer than N replicas`
+      : '',
+    zones > 1 && zones < copies
+      ? `${zones} zones for N = ${n}: some zones hold two replicas of a key`
+      : '',
+    doubled > 0 && zones >= copies ? `${doubled} partitions have two replicas in one zone` : '',
     movingNow > 0
-      ? `${movingNow} partitions still move from an earlier change: they are counted here, too`
+      ? `${movingNow} partitions are still moving from an earlier change, and are included in this plan`
       : '',
     absenceIn(change, isUp) ?? '',
   ];
   const tooFew = tooFewPartitions(table.length, members.length, n);
   if (tooFew !== undefined && ['join', 'set-n', 'add-site'].includes(change.type)) {
-    warnings.push(`${tooFew}, and restore a backup into it: the number cannot be changed`);
+    warnings.push(
+      `${tooFew}, and restore a backup into it. The number of partitions cannot be changed.`,
+    );
   }
   const isKnown = (node: NodeId) => before.members.some(({ id }) => id === node);
   for (const { node, takes } of shares) {
@@ -163,7 +172,7 @@ const warningsOf = (
   }
   if (change.type === 'set-n' && change.n < before.n) {
     warnings.push(
-      `fewer copies: a write that reached only W of the ${before.n} replicas may be on none of the remaining ${n}`,
+      `fewer replicas: a write that reached only W of the ${before.n} replicas may be on none of the remaining ${n}`,
     );
   }
   if ('n' in change && usual.r + usual.w <= change.n) {

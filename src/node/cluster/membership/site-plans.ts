@@ -81,12 +81,12 @@ const departureWarnings = (facts: ClusterFacts, id: string): readonly string[] =
   const warnings =
     change.type === 'leave-site'
       ? [
-          `${site} refuses its clients from then on, and hands what it holds to ${after.site.name}`,
+          `${site} will refuse its clients, and hand its data over to ${after.site.name}`,
           down.length > 0 &&
             `${listed(down)} cannot be reached: if the site is lost for good, remove it instead`,
         ]
       : [
-          `writes that have not crossed from ${site} are lost, unless its nodes return in time`,
+          `writes that ${site} has not replicated to another site are lost, unless its nodes return in time`,
           up.length > 0 && `${listed(up)} can be reached: let the site leave instead`,
           lackOfCopy(ring, site) ?? false,
         ];
@@ -97,5 +97,5 @@ const departureWarnings = (facts: ClusterFacts, id: string): readonly string[] =
 export const lackOfCopy = (ring: Ring, name: string): string | undefined => {
   const others = [ring, ...ring.otherSites].filter(({ site }) => site.name !== name);
   if (others.some(({ table }) => table.every((owners) => owners.length > 0))) return undefined;
-  return `no site but ${name} has a copy of every partition yet: \`coterie transfers\` tells how far they are`;
+  return `no site but ${name} has a replica of every partition yet. \`coterie transfers\` shows the progress.`;
 };

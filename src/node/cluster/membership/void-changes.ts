@@ -12,7 +12,7 @@ import { DEFAULT_SITE, nameOfSite } from '../../../core/ring/sites.ts';
 export const refusalOf = (membership: Membership, event: MembershipEvent): string | undefined => {
   if (event.type === 'add-site') {
     if (siteNamed(membership, event.site) !== undefined) {
-      return `the site ${event.site} exists already: let nodes in with \`coterie node join\``;
+      return `the site ${event.site} exists already. Add nodes to it with \`coterie node join\``;
     }
     const known = event.nodes.find(({ id }) => membership.homes.has(id));
     return known && whyNotAdmitted(membership, known.id);

@@ -33,8 +33,8 @@ plans('zones are too few only where a copy has to share one', () => {
       ...{ isUp: () => true, usual: { r: 2, w: 2 } },
     }).warnings.join();
   };
-  assert.match(warningsFor('a@r1,b@r2,c@r2'), /2 zones for N = 3: some zones hold two copies/);
-  assert.equal(warningsFor('a@r1,b@r2'), '2 nodes for N = 3: fewer copies than asked for');
+  assert.match(warningsFor('a@r1,b@r2,c@r2'), /2 zones for N = 3: some zones hold two replicas/);
+  assert.equal(warningsFor('a@r1,b@r2'), '2 nodes for N = 3: each key has fewer than N replicas');
 });
 
 plans('a join that leaves too few partitions for each node names how many to take', () => {
