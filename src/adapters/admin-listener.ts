@@ -290,7 +290,10 @@ const intrusion = (
   }
   const { remoteAddress, remotePort } = request.socket;
   if (bearer !== undefined || query.has('token')) refusedToken?.(`${remoteAddress}:${remotePort}`);
-  return { status: 403, reason: 'expected the token of this start; see the log of the node' };
+  return {
+    status: 403,
+    reason: 'expected the inspector token, which the node logs each time it starts',
+  };
 };
 
 const bearerOf = ({ headers }: IncomingMessage): string | undefined => {

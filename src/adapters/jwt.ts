@@ -56,7 +56,7 @@ export const verifierOf = (issuers: readonly Issuer[]): SignedTokens['verify'] =
     if (header['crit'] !== undefined) return "the token's header must not have crit";
     const named = keyed.filter(({ issuer }) => issuer.name === payload['iss']);
     if (named.length === 0)
-      return "the token's iss is no issuer in the tokens file, as this node last read it on SIGHUP or at its start";
+      return "the token's iss is not an issuer in the tokens file. If you have just added it, send SIGHUP to the node.";
     const fitting = named.filter(({ key }) => algorithmsOf(key).includes(header['alg']));
     if (fitting.length === 0) {
       const expected = new Set(named.map(({ key }) => algorithmsOf(key)[0]));

@@ -35,7 +35,7 @@ export const checkTls = (tls: TlsMaterial): void => {
   if (tls.key.includes('ENCRYPTED')) throw new Error('the key must have no passphrase');
   const key = createPrivateKey(tls.key);
   if (!new X509Certificate(tls.cert).checkPrivateKey(key)) {
-    throw new Error('the key is not that of the certificate');
+    throw new Error('the key does not belong to the certificate');
   }
   if (tls.ca !== undefined) {
     const [, ...authorities] = ` ${tls.ca}`.split(/(?=-----BEGIN [A-Z0-9 ]*CERT)/);

@@ -72,7 +72,7 @@ export class KeyvKeys {
   toList(namespace: string | undefined): { readonly prefix: string; readonly hidden: number } {
     const prefix = this.#rangeOf(namespace);
     if (prefix === '' && this.#version === 6) {
-      throw refusal('iterator() needs a namespace or a prefix: it would list all keys');
+      throw refusal('iterator() needs a namespace or a prefix, or it would list all keys');
     }
     return { prefix, hidden: this.#prefixOf(Boolean(namespace)).length };
   }
@@ -81,7 +81,8 @@ export class KeyvKeys {
   toClear(): string {
     this.#refuseShared();
     const prefix = this.#rangeOf(this.#ownNamespace());
-    if (prefix === '') throw refusal('clear() needs a namespace or a prefix: it would delete all');
+    if (prefix === '')
+      throw refusal('clear() needs a namespace or a prefix, or it would delete all keys');
     if (this.#outsider !== undefined) {
       const remedy =
         this.#version === 6

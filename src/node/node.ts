@@ -505,7 +505,7 @@ export class Node {
     const { self } = this.#parts;
     this.#fail(
       `${by} says that ${self} was removed from the cluster with --gone, or too long ago to come ` +
-        `back: nothing it holds is taken any more`,
+        `back. The cluster no longer accepts its data`,
       'retired',
     );
   }

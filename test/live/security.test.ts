@@ -416,7 +416,11 @@ security(
     for (const [name, content, why] of [
       ['tlsCert', '', /no start line/],
       ['tlsKey', '', /expected a PEM private key/],
-      ['tlsKey', rsa.export({ type: 'pkcs8', format: 'pem' }), /not that of the certificate/],
+      [
+        'tlsKey',
+        rsa.export({ type: 'pkcs8', format: 'pem' }),
+        /does not belong to the certificate/,
+      ],
       ['tlsKey', createPrivateKey(N1_KEY).export(passphrase), /must have no passphrase/],
       // Without a CA of its own the node would trust every public one.
       ['tlsCa', '', /no certificate in the CA/],

@@ -43,7 +43,7 @@ starts(
     await during('plain', {}, (db) => db.put('used:k', 'v'));
     assert.equal(await during('plain', { strong: ['s:'] }, nextVersion), 1);
     for (const [options, message] of [
-      [{ strong: ['used:'] }, /used: cannot be made strong: .* holds a value/],
+      [{ strong: ['used:'] }, /used: cannot be made strong: .* has keys with this prefix/],
       [{ strong: ['s'] }, /cannot overlap/],
       [{ strong: ['t:'], strongSite: 'asia' }, /found asia/],
     ]) {

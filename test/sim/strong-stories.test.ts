@@ -629,7 +629,7 @@ stories('a prefix becomes strong only if it is empty and all members answer', ()
   const made = strong({ strong: [] });
   const { world, put, get } = made;
   put(0, 'plain');
-  assert.match(add(made, 1, 'k').message, /holds a value there/);
+  assert.match(add(made, 1, 'k').message, /has keys with this prefix/);
   assert.equal(codeOf(put(0, '', { value: 'tombstone', contexts: [get(0).context] })), 'applied');
   world.crash(world.hosts[2]);
   assert.match(add(made, 1, 'k').message, /n3 cannot be reached/);

@@ -99,7 +99,8 @@ export type * from '../calls/options.ts';
 const STATUS_EVERY_MS = 1000;
 const NO_LISTENER =
   'on takes only a function, as in db.on((event) => log(event.type)); errors reject the call that failed';
-const UNREAD = 'putMany is no promise: iterate over its results, or await setMany instead.';
+const UNREAD =
+  'putMany does not return a promise: iterate over its results, or await setMany instead.';
 
 /** A client of a cluster, or of a node in this process. One handles many requests at once. */
 export class Client {
@@ -352,6 +353,11 @@ export class Client {
     options: HandleOptions = {},
   ): Promise<Total<By>> {
     checkPlace(arguments, 2, LIFETIME);
+    if (typeof by === 'object' && by !== null) {
+      const message =
+        'increment: the amount must be an integer, but is an object. Options are the third argument.';
+      throw new CoterieError('BAD_ARGUMENT', message);
+    }
     const all = { ...options, bigint: typeof by === 'bigint' };
     const traced: Traced = (_, name, call) => this.#traced('increment', name, call);
     return new CounterHandle<Total<By>>({ ...this.#access, traced }, key, all).increment(by);

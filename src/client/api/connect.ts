@@ -59,7 +59,8 @@ export const connectOn = (
     ...options
   } = given;
   if (node !== undefined && (known !== 'given' || (coordination ?? 'server') !== 'server')) {
-    const message = "node needs addresses: 'given', and no other coordination than 'server'";
+    const message =
+      "the option node needs addresses: 'given', and works only with coordination: 'server'";
     throw new CoterieError('BAD_ARGUMENT', message);
   }
   const coordinator = coordination ?? (known === 'given' ? 'server' : usual);

@@ -14,9 +14,9 @@ import type { Internals } from './internals.ts';
 import { sendCommands } from './operate.ts';
 import type { Reader } from './reader.ts';
 
-const OLD_NODE = 'modify needs nodes of 0.4.0 or later, and an older one orders this key';
+const OLD_NODE = 'modify needs release 0.4.0 or later, but an older node coordinates this key';
 const HIDDEN =
-  'a put has raced a delete or an expiry of this key: set the value to keep, or delete the key';
+  'a put was concurrent with a delete or an expiry of this key. Set the value to keep, or delete the key.';
 
 /** A fallback's copy counts towards R, but may come from a lone owner that has missed a logout. */
 const readOwners = async (reader: Reader, key: Key, timed: Timed<SetOptions>): Promise<Values> => {
@@ -76,7 +76,10 @@ export const modify = (
       const [result] = (await sendCommands(executor, operation, timed, 'write')).results;
       if (result === null) {
         refused = old;
-        throw new CoterieError('CONDITION_NOT_MET', 'the key changed after each read of modify');
+        throw new CoterieError(
+          'CONDITION_NOT_MET',
+          'modify gave up, because other writes kept changing the key',
+        );
       }
       if ((result as { text: string }).text === 'ERR syntax error') {
         throw new CoterieError('UNKNOWN_OP', OLD_NODE);

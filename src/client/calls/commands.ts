@@ -36,18 +36,18 @@ const itemOfCommand = (command: unknown): unknown =>
 const bytesOfArgument = (argument: ValueInput | number | bigint): Uint8Array =>
   bytesOf(
     typeof argument === 'number' || typeof argument === 'bigint'
-      ? String(checkedInteger(argument))
+      ? String(checkedInteger(argument, 'a numeric argument'))
       : argument,
   );
 
 /** Throws CoterieError BAD_ARGUMENT unless `value` is a safe integer or a 64-bit bigint. */
-export const checkedInteger = (value: number | bigint): number | bigint => {
+export const checkedInteger = (value: number | bigint, what: string): number | bigint => {
   if (
     typeof value === 'bigint' ? BigInt.asIntN(64, value) === value : Number.isSafeInteger(value)
   ) {
     return value;
   }
-  throw badArgument('an integer', 'a number below 2^53 or a bigint of 64 bits', value);
+  throw badArgument(what, 'a safe integer or a 64-bit bigint', value);
 };
 
 /** Nodes word their errors as Redis does, and these patterns map the texts to error codes. */

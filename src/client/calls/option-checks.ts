@@ -249,5 +249,5 @@ const TTL_MS_MAX = 8e15;
 /** Throws CoterieError BAD_ARGUMENT unless `ttlMs` is a lifetime or `Infinity`. */
 export const checkTtlMs = (ttlMs: number): void => {
   if (ttlMs === Infinity || (Number.isInteger(ttlMs) && ttlMs > 0 && ttlMs <= TTL_MS_MAX)) return;
-  throw badArgument('ttlMs', 'a whole number of ms from 1 to what a date can hold', ttlMs);
+  throw badArgument('ttlMs', 'a positive whole number of milliseconds, at most 8e15', ttlMs);
 };

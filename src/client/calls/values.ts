@@ -108,7 +108,7 @@ export const onlyValueOf = ({ values }: Values, method: string): Uint8Array | un
   if (values.every((value) => sameBytes(value, values[0]!))) return values[0];
   const message =
     `this key has ${values.length} values, and ${method} would drop all but one: ` +
-    'get them, and set the one to keep';
+    'get them, and set the value to keep';
   throw new CoterieError('TOO_MANY_SIBLINGS', message, { siblings: values.length });
 };
 

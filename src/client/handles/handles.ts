@@ -155,14 +155,14 @@ export class CounterHandle<N extends number | bigint = number> extends Handle<N,
   /** Resolves to the new total. */
   async increment(by: number | bigint = 1): Promise<N> {
     checkNoLifetime(arguments, 1);
-    const total = await this.change(['incrby', checkedInteger(by)]);
+    const total = await this.change(['incrby', checkedInteger(by, 'the amount to add')]);
     return totalOf(total as bigint, this.isBig, 'unknown') as N;
   }
 
   /** Replaces a key of any type, and keeps its expiry. Concurrent increments are added. */
   async set(total: number | bigint): Promise<void> {
     checkNoLifetime(arguments, 1);
-    await this.change(['set', checkedInteger(total), 'keepttl']);
+    await this.change(['set', checkedInteger(total, 'the total'), 'keepttl']);
   }
 
   protected wholeOf(state: Shown): N {
@@ -254,7 +254,11 @@ export class MapHandle<T = string> extends Handle<Map<string, T>, T> {
     by: By = 1 as By,
   ): Promise<Total<By>> {
     checkNoLifetime(arguments, 2);
-    const total = await this.change(['hincrby', fieldOf(field), checkedInteger(by)]);
+    const total = await this.change([
+      'hincrby',
+      fieldOf(field),
+      checkedInteger(by, 'the amount to add'),
+    ]);
     return totalOf(total as bigint, typeof by === 'bigint', 'unknown') as Total<By>;
   }
 

@@ -72,6 +72,8 @@ story('errors name the next step', async (db) => {
     [() => db.put('k', 'v', { keepTtl: true }), /only update/],
     [() => db.update('k', () => 'v', { keepTtl: 'yes' }), /^keepTtl: expected true or false/],
     [() => db.set('k', 'v', { ttlMs: 0 }), /^ttlMs: expected/],
+    [() => db.increment('k', { ttlMs: 5 }), /is an object\. Options are the third argument/],
+    [() => db.increment('k', 1.5), /^the amount to add: expected a safe integer.*found 1\.5$/],
   ]) {
     await assert.rejects(async () => call(), { code: 'BAD_ARGUMENT', message });
   }

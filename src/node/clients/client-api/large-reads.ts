@@ -19,7 +19,9 @@ import { overloaded } from './reply-refusals.ts';
 
 type Waiting = { readonly room: Room; readonly timer: Timer; end: Answer; repeat(): void };
 
-const NO_ROOM = failedReply(overloaded('this node had no memory for so large a reply in time'));
+const NO_ROOM = failedReply(
+  overloaded('this node is short of memory, and could not build so large a reply in time'),
+);
 
 /** Returns whether `reply` holds values, and its request has changed nothing. */
 export const isRead = (request: HandledRequest, reply: ServerReply): boolean => {

@@ -86,7 +86,7 @@ export class SignedClients {
     }
     const all = [...this.#issuers.values()].reduce((sum, each) => sum + each.connections, 0);
     if (all >= CONNECTIONS_SHARE * config.links.connectionsMax) {
-      return refused('issuer', 'this node has no room for more connections with signed tokens');
+      return refused('issuer', 'this node is at its connection limit for signed tokens');
     }
     if (usages.subject.spend('frames', 0, clock.monotonicMs()) > DEBT_MS_MAX) {
       return refused('subject', "the token's subject has sent too many frames");

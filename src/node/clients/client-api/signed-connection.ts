@@ -99,7 +99,10 @@ export class SignedConnection {
     if (typeof token === 'string') return new CoterieError('FORBIDDEN', token);
     const { issuer, claims } = this.#token;
     if (token.issuer.name !== issuer.name || token.claims.subject !== claims.subject) {
-      return new CoterieError('FORBIDDEN', 'the token has another issuer or subject: connect anew');
+      return new CoterieError(
+        'FORBIDDEN',
+        'the token has another issuer or subject: open a new connection',
+      );
     }
     this.#take(token);
     this.#askLater();

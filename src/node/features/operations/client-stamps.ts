@@ -16,7 +16,7 @@ const NOT_WRITTEN = failed('CONDITION_NOT_MET', 'the set cannot be written under
 /** Only the client knows what became of its other copies. `unwritten` speaks for this one alone. */
 const NOT_REPEATED = failed(
   'RETRY_TOO_OLD',
-  'the set may have been applied, and was not repeated, since that could undo a later write',
+  'the set may have been applied. It was not retried, because a retry could undo a later write.',
   { unwritten: true },
 );
 

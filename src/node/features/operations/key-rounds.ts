@@ -37,7 +37,7 @@ const refused = (reply: FailedReply): FailedReply => ({
 });
 
 const UNREAD = refused(
-  failed('QUORUM_NOT_MET', 'another owner of the key is in reach, but was not read'),
+  failed('QUORUM_NOT_MET', 'another owner of the key is reachable, but could not be read'),
 );
 const FETCHING = refused(failed('NOT_READY', 'this node is still fetching this large collection'));
 

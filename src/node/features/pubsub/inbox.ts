@@ -70,7 +70,7 @@ export class Inbox implements MailboxReader, OpenWatch {
     this.end(failed('CANCELLED', 'cancelled by its client'));
   }
 
-  end(failure: FailedReply = failed('GOING_AWAY', 'this node does not serve any more')): void {
+  end(failure: FailedReply = failed('GOING_AWAY', 'this node no longer serves clients')): void {
     if (this.#failure !== undefined) return;
     const { kind, names } = this.#request;
     for (const name of names) this.#dependencies.topics.delete(this.mailbox, kind, name);

@@ -85,7 +85,7 @@ export class Declarations implements DeclarationsPorts {
       for (const [node, answer] of answers) {
         if (answer.type !== 'search') return refuse(reply, `${node} cannot be reached`);
         if (answer.hasFound) {
-          const reason = `${node} holds a value there: delete the keys in every database, or take another prefix`;
+          const reason = `${node} has keys with this prefix. Delete them in every database, or choose another prefix.`;
           return refuse(reply, reason, 'CONDITION_NOT_MET');
         }
         progress = Math.min(progress, answer.progress);

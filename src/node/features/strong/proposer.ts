@@ -425,7 +425,7 @@ const REASONS: Partial<Record<Missing['why'], string>> = {
 /** The cause and the cure, once so many acceptors have other disks that no majority can return. */
 export const LOST_DISKS_ADVICE =
   'A data directory that was wiped, copied, moved or restored has no vote. ' +
-  'To go on, run `coterie strong recover`, or start a lone node with --recover-strong (recoverStrong in startNode)';
+  'To continue, run `coterie strong recover`, or start a single node with --recover-strong (recoverStrong in startNode)';
 
 /** `left`: the acceptors that could vote. */
 export const noMajority = (

@@ -243,6 +243,6 @@ const failureOf = (key: Key, outcome: Outcome, put?: PutRequest): FailedReply =>
       put?.onlyIf === 'absent' ? 'has a value already' : 'has changed since it was read';
     return failed('CONDITION_NOT_MET', `${showKey(key)} ${found}`, agreed);
   }
-  const message = `${showKey(key)} no longer knows whether, or with what result, this write was applied`;
+  const message = `the outcome of this write to ${showKey(key)} is no longer known. Read the key to check.`;
   return failed('RETRY_TOO_OLD', message);
 };

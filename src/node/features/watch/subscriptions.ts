@@ -179,7 +179,8 @@ export class Subscriptions {
   }
 
   closeAll(): void {
-    for (const owner of this.#sessions.keys()) this.#close(owner, 'this node does not serve');
+    for (const owner of this.#sessions.keys())
+      this.#close(owner, 'this node does not serve clients now');
     this.#lag.stop();
   }
 
@@ -197,7 +198,7 @@ export class Subscriptions {
     }
     for (const owner of left) {
       this.#askForAll(owner, 'unsubscribe', watched);
-      this.#loseAnchor(watched, owner, `${owner} is down, or no owner any more`);
+      this.#loseAnchor(watched, owner, `${owner} is down, or no longer an owner`);
     }
     this.#checkReach(partition, watched);
   }
@@ -209,7 +210,7 @@ export class Subscriptions {
     const isDegraded = watched.owners.length < Math.min(Math.max(config.defaultR, 2), n);
     if (isDegraded === watched.isDegraded) return;
     watched.isDegraded = isDegraded;
-    const why = `${watched.owners.length} of ${n} owners are in reach now`;
+    const why = `${watched.owners.length} of ${n} owners are reachable now`;
     for (const listener of this.#listenersIn(watched)) listener.reachChanged(why);
   }
 

@@ -26,11 +26,18 @@ export const failed = (
 /** A replica refuses a read with this reply's code for no other reason (A26). */
 export const ONLY_COPY_DAMAGED: FailedReply = failedReply(DAMAGED.error);
 
+const STATE_TEXTS: Partial<Record<NodeState, string>> = {
+  joining:
+    'this node is joining, and is not a member yet. If it is new, add it with `coterie node join`.',
+  left: 'this node has left the cluster. Use another node.',
+  removed: 'this node was removed from the cluster. Use another node.',
+};
+
 /** A node that does not serve takes no requests, neither from clients nor from other nodes. */
 export const stateRefusal = (state: NodeState): FailedReply | undefined => {
   if (state === 'serving') return undefined;
   const code = state === 'joining' ? 'NOT_READY' : 'GOING_AWAY';
-  return failed(code, `this node is ${state}`, { outcome: 'refused' });
+  return failed(code, STATE_TEXTS[state] ?? `this node is ${state}`, { outcome: 'refused' });
 };
 
 /** E5, E6: a site takes no requests before it has been filled, nor once it has been told to go. */
@@ -38,7 +45,7 @@ export const siteRefusal = (
   ring: Pick<RingView, 'isSiteGone' | 'isSiteUnfilled'>,
 ): FailedReply | undefined => {
   if (ring.isSiteGone) {
-    return failed('GOING_AWAY', 'the site of this node is leaving the cluster', {
+    return failed('GOING_AWAY', 'the site of this node is leaving the cluster. Use another site.', {
       outcome: 'refused',
     });
   }
@@ -50,7 +57,9 @@ export const siteRefusal = (
 export const ALWAYS_ANSWERED: ReadonlySet<string> = new Set(['ping', 'status', 'admin']);
 
 export const overloaded = (alive: number): FailedReply =>
-  failed('OVERLOADED', `${alive} requests are in flight on this node`, { retryAfterMs: 100 });
+  failed('OVERLOADED', `this node is at its limit of ${alive} requests in flight`, {
+    retryAfterMs: 100,
+  });
 
 export const TOO_LATE: FailedReply = failedReply(LATE.error);
 
