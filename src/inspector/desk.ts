@@ -102,7 +102,8 @@ export class Desk {
       else tell({ type: 'answer', id, answer: found });
     };
     const refuse = (reason: string): void => tell({ type: 'refused', id, reason });
-    if (this.#questions.size >= QUESTIONS_MAX) return refuse('too many questions wait here');
+    if (this.#questions.size >= QUESTIONS_MAX)
+      return refuse('too many inspector requests are queued on this node');
     const { turns, ringView } = this.#parts.node;
     const look = (): void => {
       turns.spend(

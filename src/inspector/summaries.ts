@@ -64,8 +64,8 @@ const SILENCE_SHOWN_MS = 100;
 
 const signsText = ({ link, silentMs, roundTripMs }: PeerSigns): string => {
   if (link === 'none') return 'the link is broken or refused';
-  if (silentMs >= SILENCE_SHOWN_MS) return `it has owed an answer for ${ageText(silentMs)}`;
-  if (link === 'idle') return 'the link was closed, since nobody needed it';
+  if (silentMs >= SILENCE_SHOWN_MS) return `it has not answered for ${ageText(silentMs)}`;
+  if (link === 'idle') return 'the link is closed while idle';
   return roundTripMs === undefined ? 'the link is open' : `a ping takes ${msText(roundTripMs)}`;
 };
 
@@ -74,7 +74,7 @@ const handoff = ({ batch, passedOver }: HandoffContext, { node }: SummarySources
     if (batch?.target === target)
       return `${target} has yet to confirm a batch of ${batch.hints.length}`;
     if (!node.ringView.nodesOfSite().includes(target))
-      return `${target} is gone: they pass to the new owners`;
+      return `${target} is gone, so its hints go to the new owners`;
     if (node.ringView.healthOf(target) === 'down') return `${target} is down`;
     if (passedOver.includes(target)) return `${target} did not confirm the last batch`;
     return batch === undefined
@@ -127,13 +127,13 @@ const antiEntropy = (
       last === undefined
         ? 'none yet'
         : `${last.purpose}, ${ageText(nowMs - last.endedAtMs)} ago: ${outcomeText(last)}`,
-      `${pulled} taken, ${pushed} given`,
+      `${pulled} pulled, ${pushed} pushed`,
     ];
   });
   return {
     sentences: [
       ...(troubles.length > 0 ? troubles : ['No node is known to be behind.']),
-      ...(underWay.length > 0 ? underWay : ['No exchange is under way.']),
+      ...(underWay.length > 0 ? underWay : ['No exchange is running.']),
     ],
     table: { columns: ['co-owner', 'state', 'last exchange', 'records repaired in all'], rows },
   };
@@ -154,7 +154,7 @@ const standingText = (
   isDown: boolean,
 ): string => {
   if (open.length === 0) return isDown ? 'down' : `${self} has caught up with ${peer}`;
-  const byStream = streaming.length === 0 ? '' : `, and takes ${streaming.length} by stream`;
+  const byStream = streaming.length === 0 ? '' : `, and is copying ${streaming.length} by stream`;
   return `${isDown ? 'down; ' : ''}${self} has yet to compare ${open.length} of ${counted(shared.length, 'partition')}${byStream}`;
 };
 
@@ -162,17 +162,17 @@ const outcomeText = (outcome: ExchangeOutcome): string => {
   const { differing, streamed, pulled, pushed, isAbandoned } = outcome;
   const parts = [
     differing > 0 && `${counted(differing, 'partition')} differed`,
-    streamed > 0 && `${streamed} left to streams`,
-    differing > streamed && `${counted(pulled + pushed, 'record')} repaired by the walk`,
-    isAbandoned && 'it broke off',
+    streamed > 0 && `${streamed} copied by stream`,
+    differing > streamed && `${counted(pulled + pushed, 'record')} repaired`,
+    isAbandoned && 'the exchange was interrupted',
   ];
   return parts.filter(Boolean).join(', ') || 'nothing differed';
 };
 
 const NEXT_COMMIT: Readonly<Record<Waiting, string>> = {
   nothing: '',
-  writes: ' Nobody waits for the next commit.',
-  hurry: ' Somebody waits for the next commit.',
+  writes: ' No request waits for the next commit.',
+  hurry: ' A request waits for the next commit.',
   full: ' The buffer is full.',
 };
 

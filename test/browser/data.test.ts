@@ -346,7 +346,7 @@ data('an increment is one request, with its write nested below it', async () => 
     await db.increment('passed on');
     return (await rows.count()) > 0;
   });
-  await rows.filter({ hasText: 'incrby' }).filter({ hasText: 'operated' }).first().click();
+  await rows.filter({ hasText: 'incrby' }).filter({ hasText: 'done' }).first().click();
   await page.getByText('operation coordinator').first().waitFor();
   await page.mouse.move(0, 0);
   await page.getByLabel('filter requests').fill('passed on');
@@ -361,7 +361,7 @@ data('a strong key shows its version, and refuses an edit that was overtaken', a
   await says('value', 'strong, version 1');
   await button('edit').click();
   await db.put('strong:k', 'second');
-  await says('value', 'A strong key refuses that');
+  await says('value', 'A strong key rejects such a write');
   await button('save').click();
   await says('value', 'has changed since it was read');
   await button('cancel').click();

@@ -123,7 +123,7 @@ recording('of real nodes it shows who fell silent, and which requests have no ev
   await page.locator(`[data-panel="moment ${node}"] .ok`, { hasText: 'alive' }).waitFor();
   await page.click('[data-view-button=requests]');
   await page.click(`[data-cause="${cause}"]`);
-  await page.locator('[data-panel=story]', { hasText: 'its outcome, not its events' }).waitFor();
+  await page.locator('[data-panel=story]', { hasText: 'but not its events' }).waitFor();
 });
 
 recording('a recording of the first release loads, and is shown in plain words', async () => {

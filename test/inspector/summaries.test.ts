@@ -63,15 +63,15 @@ summaries('a few writes without hints are repaired by a walk', () => {
   restart();
   says('n3', 'antiEntropy', /n3 has been behind for .*: it has yet to compare with n1, n2/);
   says('n3', 'antiEntropy', /A catch-up exchange with n\d walks the trees/);
-  says('n3', 'antiEntropy', /differed, 3 records repaired by the walk \| 3 taken, 0 given/);
+  says('n3', 'antiEntropy', /differed, 3 records repaired \| 3 pulled, 0 pushed/);
   says('n3', 'antiEntropy', /No node is known to be behind\.\n.*\nn1 \| n3 has caught up with n1/);
 });
 
 summaries('many are left to streams', () => {
   const { says, restart } = outage(1200, 0);
   restart();
-  says('n3', 'antiEntropy', /by stream \| catch-up, .* 2 partitions differed, 2 left to streams/);
-  says('n3', 'antiEntropy', /has caught up .* 1200 taken/);
+  says('n3', 'antiEntropy', /by stream \| catch-up, .* 2 partitions differed, 2 copied by stream/);
+  says('n3', 'antiEntropy', /has caught up .* 1200 pulled/);
 });
 
 summaries('an exchange with a node that dies broke off', () => {
@@ -79,7 +79,7 @@ summaries('an exchange with a node that dies broke off', () => {
   restart();
   says('n3', 'antiEntropy', /A catch-up exchange with n1 walks/);
   world.crash(world.hosts[0]);
-  says('n3', 'antiEntropy', /\nn1 .* it broke off/);
+  says('n3', 'antiEntropy', /\nn1 .* was interrupted/);
 });
 
 summaries('they hold no key, change nothing, and other names have none', () => {

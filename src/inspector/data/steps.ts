@@ -1,6 +1,6 @@
 /** Turns the records of one request into the steps of a diagram: who did what when and where. */
 import type { Facts, InspectionRecord, TakenTransition } from './records.ts';
-import { inPlainWords } from './words.ts';
+import { inPlainWords, plainOutcome } from './words.ts';
 
 export type Step = {
   /** Milliseconds since the request began, on the coordinator's clock. */
@@ -200,7 +200,9 @@ export const stepsOf = (
 /** What the client is told, by the replies of the coordinators at the node that it asked. */
 const outcomeOf = (replies: readonly InspectionRecord[]): string => {
   const [last = 'reply', before] = replies.map(({ facts }) => facts?.['outcome']).toReversed();
-  return last === 'reached' ? `${String(before ?? last)} · all sites` : String(last);
+  return last === 'reached'
+    ? `${plainOutcome(String(before ?? last))} · all sites`
+    : plainOutcome(String(last));
 };
 
 /** Merges firings of the same timer with nothing in between into one step. */

@@ -53,3 +53,7 @@ const childEnd = (event: string): string => {
 /** Translates each name in `text`, which must come from a machine and never hold a user's key. */
 export const inPlainWords = (text: string): string =>
   text.replace(/(?:xstate\.)?done\.actor\.\S+/, childEnd).replace(/[\w.]+/g, plainName);
+
+/** A request's outcome is the type of its reply, which is `operated` for a command on a typed key. */
+export const plainOutcome = (outcome: string): string =>
+  outcome === 'operated' ? 'done' : outcome;

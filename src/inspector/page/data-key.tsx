@@ -119,8 +119,8 @@ export const OpenKey = (props: {
           <p class="note">
             It has changed since you began.{' '}
             {strongVersion
-              ? 'A strong key refuses that: cancel, and begin again.'
-              : 'What was written meanwhile will stay.'}
+              ? 'A strong key rejects such a write. Cancel, and edit the new value.'
+              : 'The newer value will be kept too.'}
           </p>
         )}
         {draft?.type === 'edit' ? (

@@ -96,8 +96,10 @@ const NodeRow = ({ id }: { readonly id: string }) => {
   const process = (type: 'kill' | 'pause' | 'resume' | 'restart' | 'wipe') => () =>
     void run(serving(), { type, node: id });
   const external = state === 'external';
-  const byHand = external ? 'coterie cluster did not start it: stop it where it runs' : undefined;
-  const notHere = own ? 'it serves this page: open it at another node' : byHand;
+  const byHand = external
+    ? 'coterie cluster did not start this node, so stop it from its own terminal'
+    : undefined;
+  const notHere = own ? "this node serves the page, so use another node's inspector" : byHand;
   const dead = state === 'dead';
   return (
     <tr data-process={id} data-state={state}>

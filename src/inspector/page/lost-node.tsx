@@ -23,7 +23,7 @@ export const LostNode = ({ id }: { readonly id: string | undefined }) => {
       ))}
       .
       {needsToken
-        ? ' If a node asks for a token, its log has the address with the token of its latest start.'
+        ? ' If a node asks for a token, open the address that it logged at its latest start.'
         : ''}
     </span>
   );

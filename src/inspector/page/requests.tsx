@@ -30,6 +30,7 @@ import {
   tick,
 } from './store.ts';
 import { Story, selectStory } from './story.tsx';
+import { plainOutcome } from '../data/words.ts';
 
 const ROWS_MAX = 200;
 const WHYS = ['all', 'slow', 'failed', 'siblings'] as const;
@@ -169,7 +170,7 @@ const isBirth = ({ type }: InspectionRecord): boolean => type === 'born';
 const matches = (row: RowView): boolean => {
   if (why.value !== 'all' && row.why !== why.value) return false;
   const wanted = text.value.toLowerCase();
-  return [row.key, row.node, row.outcome, row.operation].some((each) =>
+  return [row.key, row.node, plainOutcome(row.outcome), row.operation].some((each) =>
     each.toLowerCase().includes(wanted),
   );
 };
@@ -211,11 +212,11 @@ const RequestTable = ({ rows }: { readonly rows: readonly (readonly RowView[])[]
               <td class="wide">
                 <NodeName id={row.node} />
               </td>
-              <td class={`number mono ${row.why}`} title={row.outcome}>
+              <td class={`number mono ${row.why}`} title={plainOutcome(row.outcome)}>
                 {duration(row.replyMs)}
               </td>
               <td class="outcome">
-                {row.outcome}{' '}
+                {plainOutcome(row.outcome)}{' '}
                 {row.why === 'sampled' ? null : <span class={`tag ${row.why}`}>{row.why}</span>}
               </td>
             </tr>

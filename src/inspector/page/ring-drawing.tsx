@@ -185,7 +185,7 @@ export const Moves = ({ picture }: { readonly picture: RingPicture }) => {
     <div class="moves" data-moving={moving.length}>
       <p>
         {moving.length === 0 ? (
-          'Every partition has its owners; data still moves.'
+          'Every partition has its new owners, but some data is still being transferred.'
         ) : (
           <>
             <b>{moving.length}</b> of {picture.owners.length} partitions are on the move

@@ -122,7 +122,7 @@ const quorumWrite: Scene = {
 
 const hints: Scene = {
   title: '2. A node dies and hints flow',
-  about: 'writes go on without it; what it missed is handed over when it is back',
+  about: 'writes continue without the node, which gets the missed ones when it returns',
   steps: () => {
     let dead = '';
     return [
@@ -170,7 +170,7 @@ const carts: Scene = {
         say: () =>
           a === ''
             ? 'A cart with milk in it.'
-            : `A cart with milk in it. Then the link between ${a} and ${b} is cut: neither hears the other, both stay up.`,
+            : `A cart with milk in it. Then the link between ${a} and ${b} is cut. Both nodes stay up, but cannot reach each other.`,
         act: async () => {
           // A cut at the node that serves this page would cut off the page's view, too.
           const owners = (await ownersOf(key)).filter((id) => id !== serving() && heard(id));
@@ -228,7 +228,7 @@ const carts: Scene = {
 
 const merkle: Scene = {
   title: '4. A replica heals by Merkle tree',
-  about: 'a disk is lost, and nobody kept hints: comparing trees finds what is missing',
+  about: 'a node loses its disk, and finds the missing data by comparing Merkle trees',
   steps: () => {
     let wiped = '';
     let sinceMs = 0;
@@ -267,7 +267,7 @@ const merkle: Scene = {
 
 const join: Scene = {
   title: '5. A node joins and partitions move',
-  about: 'it fills itself, then becomes an owner; no more data moves than must',
+  about: 'the new node copies its share of the data, and then serves it; nothing else moves',
   steps: () => {
     let joined = '';
     return [

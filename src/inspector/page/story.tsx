@@ -53,7 +53,7 @@ export const openStory = (cause: string | undefined): void => {
 const fetchRecords = ({ cause, summary }: StoryRow): void => {
   if (summary === undefined) return;
   if (recording.value !== undefined) {
-    trouble.value = 'The recording has its outcome, not its events.';
+    trouble.value = 'The recording has the outcome of this request, but not its events.';
     return;
   }
   ask<readonly InspectionRecord[]>(summary.node, { type: 'story', cause }).then(
@@ -122,7 +122,7 @@ export const Story = ({
               : 'No trace of this request is available'
           }
         >
-          {trouble.value ?? 'The node that coordinated it runs them through the machine again.'}
+          {trouble.value ?? 'The coordinating node is replaying the events of this request.'}
         </Empty>
       ) : (
         <>

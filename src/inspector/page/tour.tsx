@@ -69,7 +69,8 @@ const begin = (scene: number, steps: readonly Step[], step: number): void => {
     const deadline = Date.now() + PATIENCE_MS;
     while (until !== undefined && !until()) {
       if (mine !== turn) return;
-      if (Date.now() > deadline) throw new Error('this has taken a minute; the log may say why');
+      if (Date.now() > deadline)
+        throw new Error('this step has not finished after a minute. Check the Log view.');
       await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
     }
   };
