@@ -15,6 +15,7 @@ export const LOG_EVENTS = {
   'cluster.new': 'This node created a new cluster.',
   'cluster.settled': 'A setting is ignored, because the cluster has already fixed its value.',
   'coordinator.crashed': 'The coordinator of a request failed with an internal error.',
+  'delete.evicted': 'A cached key was evicted.',
   'delete.expired': 'An expired key was deleted.',
   'delete.forgotten': 'A tombstone was purged.',
   'disk.behind': 'The disk has lost data that peers know it had, so this node rebuilds it.',

@@ -19,6 +19,7 @@ const JOBS: Readonly<Record<LongLivedActor | Child | 'node', string>> = {
   scrub: 'Checks every stored row for corruption.',
   reap: 'Purges tombstones once every member has confirmed the delete.',
   expiry: 'Frees the disk space of expired values.',
+  eviction: 'Deletes the oldest cached keys near the size limit.',
   declarations: 'Makes key prefixes strong, and withdraws abandoned proposals.',
   declaration: 'Asks all members to agree that one prefix becomes strong.',
   firstEpochs: 'Has all members agree on the first acceptors of strong keys.',
