@@ -20,7 +20,7 @@ stories('a value in any database keeps a prefix plain, and a strong one holds in
     return reply.result?.state === 'checking' ? add() : (reply.result?.state ?? reply.message);
   };
   run(0, 'set v', { key });
-  assert.match(add(), /value/);
+  assert.match(add(), /n1 has keys with this prefix/);
   run(0, 'del', { key });
   assert.equal(add(), 'strong');
   const take = (database) =>
