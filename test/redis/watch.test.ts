@@ -107,6 +107,22 @@ watch('a WATCH of several keys guards the first, but no transaction that comes m
   }
 });
 
+watch('a client that ignores the error of such a WATCH stays guarded', () => {
+  for (const [next, results, expected] of [
+    ['GET k', [V1, null], 'k: keyversion set'],
+    ['WATCH b', [V1], 'b: keyversion'],
+  ]) {
+    const { client, asked, time, texts } = portWith();
+    client.send('WATCH k a');
+    asked.pop().answer(V1);
+    client.send(next);
+    asked.pop().answer(...results);
+    time.advance(4000);
+    client.send(...WRITE);
+    assert.deepEqual(texts(), [expected]);
+  }
+});
+
 watch('the guard does not count against the limit of a transaction', () => {
   const { client, asked, time } = watching();
   client.send('MULTI', ...Array(10_000).fill('INCR k'), 'EXEC');

@@ -71,6 +71,8 @@ export class Watch {
   *checking(plan: Plan): Slices<Plan> {
     if (plan.type !== 'keys') return plan;
     const onVersion = (result: Result): void => {
+      // A client that goes on to use the key has ignored the error of its WATCH.
+      this.isTentative = false;
       if (versionIn(result) !== this.#version) this.#version = undefined;
     };
     const parts = yield* mapped(plan.parts, (part) =>
@@ -109,7 +111,8 @@ function* watch(names: Args, connection: RedisConnection): Slices<Plan> {
   const [first, ...others] = yield* namesOf(names);
   const isOfOneKey = others.every((name) => name === first);
   const isSameKey = databaseKey(database, first as Key) === earlier?.key;
-  if (earlier !== undefined) {
+  const replacesTentative = earlier?.isTentative === true && isOfOneKey && !isSameKey;
+  if (earlier !== undefined && !replacesTentative) {
     if (!isOfOneKey || !(isSameKey || earlier.isBroken)) return failing(ONE_KEY);
     earlier.isTentative = false;
     return local(() => OK);
