@@ -147,6 +147,8 @@ export class OrderedWrites {
     const isConditional = ({ write }: Waiting): boolean => write.type === 'delete-if-found';
     while (batch.length > 0) {
       const { write, timed } = batch.at(-1)!;
+      // The tombstone that was read may be on one replica only, as after an eviction (RULES A28).
+      const mayLiveElsewhere = read.state === 'deleted' || !batch.every(isConditional);
       const nowMs = this.#writer.nowMs();
       // Unless the clock is behind, the writer picks the date: it can correct one that is refused.
       const writtenAtMs = !isStrong && earliestMs > nowMs ? earliestMs : undefined;
@@ -159,7 +161,7 @@ export class OrderedWrites {
           const value = bytesToSend(write.valueAt(writtenAtMs ?? nowMs));
           const isHedgeable = !isStrong && read.content === undefined;
           await this.#writer.write(key, value, { ttlMs: write.ttlMs, isHedgeable, ...options });
-        } else if (read.state === 'found' || !(isStrong || batch.every(isConditional))) {
+        } else if (read.state === 'found' || (!isStrong && mayLiveElsewhere)) {
           await this.#writer.write(key, 'tombstone', options);
         }
         return;

@@ -16,6 +16,12 @@ keyv('to delete finds what a get finds: the newest, even if an older sibling liv
   assert.deepEqual(modes, Array(4).fill('last-write-wins'), 'the delete itself, too');
 });
 
+keyv('a delete that reads a tombstone writes it again, since it may lack a quorum', async () => {
+  const { heard, store: client } = inProcess([{ ...value(), state: 'deleted' }, APPLIED]);
+  assert.equal(await new KeyvCoterie(client).delete('k'), false);
+  assert.equal(heard[1]?.value, 'tombstone');
+});
+
 keyv('set and delete come after what is stored, however far the clocks differ', async () => {
   for (const skewMs of [200, -200, 20 * 60_000, -86_400_000]) {
     await simulated(async ({ connect }) => {
