@@ -537,8 +537,16 @@ inspector('a cluster that accepts no writes is red on every view', async () => {
   }
   await view('ring');
   await page.setViewportSize({ width: 390, height: 844 });
-  const first = (await outage.locator('li').nth(0).boundingBox())!;
-  const second = (await outage.locator('li').nth(1).boundingBox())!;
+  // Both nodes share one finding, so a copy of it shows how two are spaced.
+  const [first, second] = await outage
+    .locator('li')
+    .first()
+    .evaluate((finding) => {
+      const copy = finding.parentNode.insertBefore(finding.cloneNode(true), finding.nextSibling);
+      const boxes = [finding, copy].map((each) => each.getBoundingClientRect().toJSON());
+      copy.remove();
+      return boxes;
+    });
   await press('start');
   await view('ring');
   await says(page.locator('.verdict:not(.failed)'), '3 of 3 up');
