@@ -27,7 +27,7 @@ import { planStrongStart, runStrongStart } from './server/strong-start.ts';
 import { startTemporary } from './server/temporary-node.ts';
 import type { TemporaryNodeOptions } from './server/temporary-node.ts';
 import { untilReady } from './server/until-ready.ts';
-import type { ReadyOptions } from './server/until-ready.ts';
+import type { ReadyOptions } from './server/ready-options.ts';
 
 export { CoterieError } from './core/base/errors.ts';
 export { DataDirectoryError } from './adapters/data-lock.ts';
@@ -36,7 +36,7 @@ export type { Codec } from './client/datatypes/codecs.ts';
 export type { LocalClientOptions } from './client/calls/options.ts';
 export type { NodeOptions } from './server/node-options.ts';
 export type { TemporaryNodeOptions } from './server/temporary-node.ts';
-export type { ReadyOptions } from './server/until-ready.ts';
+export type { ReadyOptions } from './server/ready-options.ts';
 export type { NodeStatus, Status } from './node/runtime/telemetry/status.ts';
 export type { SecurityFiles } from './ports/credentials.ts';
 

@@ -7,12 +7,7 @@ import { verdictOf } from '../inspector/data/verdict.ts';
 import type { Node } from '../node/node.ts';
 import type { Status } from '../node/runtime/telemetry/status.ts';
 import type { LocalStop } from './local-stop.ts';
-
-export type ReadyOptions = {
-  /** The default is a minute. `Infinity` waits without a limit. */
-  readonly timeoutMs?: number | undefined;
-  readonly signal?: AbortSignal | undefined;
-};
+import type { ReadyOptions } from './ready-options.ts';
 
 const TIMEOUT_MS = 60_000;
 const POLL_MS = 25;
