@@ -36,6 +36,7 @@ const { json, html, against, ...plan } = wakefulCommand('npm run bench -- tail')
       'keys',
       'checkout',
       'against',
+      'byCommand',
     ]),
   )
   .option('--rate <per second>', 'requests of all clients together', positiveNumber, 210)
@@ -50,6 +51,7 @@ const { json, html, against, ...plan } = wakefulCommand('npm run bench -- tail')
   .option('--warm <seconds>', 'warm-up at full speed', positiveNumber, 20)
   .option('--checkout <dir>', 'run the nodes of another checkout, built with its tests')
   .option('--against <dir>', 'also run the nodes and clients of such a checkout, afterwards')
+  .option('--by-command', 'report each command of a client in a row of its own')
   .option('--json <file>', 'also write the results there')
   .option('--html <file>', 'also write a page with plots over time')
   .parse()

@@ -25,6 +25,7 @@ export type Plan = Pick<Load, 'rate' | 'valueBytes' | 'warm' | 'slow'> & {
   /** The length of the calm, the freeze and each series of pauses. Other waits are shares of it. */
   readonly seconds: number;
   readonly checkout?: string | undefined;
+  readonly byCommand?: boolean | undefined;
   /** The checkout whose client library sends the requests, if not this one. */
   readonly clientsOf?: string | undefined;
 };
@@ -109,7 +110,9 @@ export const underLoad = async (
     await act(timeline);
     const { phases } = timeline;
     const all = await generator.ask({ type: 'stop' });
-    const samples = all.filter(({ dueMs }) => dueMs >= phases[0]!.fromMs);
+    const samples = all
+      .filter(({ dueMs }) => dueMs >= phases[0]!.fromMs)
+      .map((it) => (plan.byCommand ? { ...it, client: `${it.client} ${it.command}` } : it));
     return { system: plan.system, phases, samples };
   } finally {
     await generator.stop();
