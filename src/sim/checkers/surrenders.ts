@@ -5,6 +5,7 @@
  * time since its previous commit, so only nodes that were owners then and still are must have the
  * record. A copy kept for one owner goes together with its hint, and is not checked.
  */
+import { sameBytes } from '../../core/base/bytes.ts';
 import { showKey } from '../../core/base/ids.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import type { Ring } from '../../node/runtime/ring/rings.ts';
@@ -45,7 +46,11 @@ export class Surrenders {
     // A commit of the history or of registers leaves the write buffer as it is.
     const isOfRing = ops.some(({ table }) => table === 'members');
     this.#ringBefore.set(host.node, isOfRing ? before : ring);
-    const removed = ops.filter(({ type, table }) => type === 'remove' && table === 'records');
+    const ofRecords = ops.filter(({ table }) => table === 'records');
+    // A record that shrinks may be replaced by a removal and a put in one commit (RULES A28).
+    const isReplaced = (name: Uint8Array): boolean =>
+      ofRecords.some(({ type, key }) => type === 'put' && sameBytes(key, name));
+    const removed = ofRecords.filter(({ type, key }) => type === 'remove' && !isReplaced(key));
     if (removed.length === 0) return;
     const handedOff = new Set(
       ops.flatMap(({ type, table, key }) =>
