@@ -18,6 +18,7 @@ export const RELEASES = [
   'bc2ebc67',
   '4c79d143',
   '24e217a7',
+  'd71fb04f',
 ];
 
 export const releasesFrom = (first) => RELEASES.slice(RELEASES.indexOf(first));
