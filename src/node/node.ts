@@ -303,6 +303,11 @@ export class Node {
     return this.#components.nursery.alive;
   }
 
+  /** The state and the context of a long-lived actor that runs, for checkers. */
+  stateOf(actor: string): { readonly value: unknown; readonly context: unknown } | undefined {
+    return (this.#supervisor.system.get(actor) as AnyActorRef | undefined)?.getSnapshot();
+  }
+
   /** The hints this node keeps, by target. */
   hintGauges(): readonly HintGauge[] {
     const { store, clocks } = this.#components;

@@ -1109,6 +1109,19 @@ const STRONG_KEYS: readonly SeedMutant[] = [
     needs: withStrongKeys,
   },
   {
+    name: 'a change of acceptors whose next step is dropped on a full disk (A14)',
+    changes: [
+      [
+        'src/node/features/strong/epoch-changes',
+        "reply({ type: 'rows.durable' }), 'step')",
+        "reply({ type: 'rows.durable' }), 'reply')",
+      ],
+    ],
+    invariant: 'progress',
+    options: { strong: true, faults: ['join', 'leave', 'full-acceptor'] },
+    needs: withStrongKeys,
+  },
+  {
     name: 'a wiped disk that votes (S2)',
     changes: [['src/core/strong/epochs', '&& each.disk === disk', '']],
     invariant: 'strong keys are linearizable',

@@ -921,6 +921,17 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/features/strong/acceptor-service', 'votes !== held &&', 'false &&']],
     story: ['test/sim/full-disk-stories', 'strong keys stay readable'],
   },
+  {
+    name: 'first epochs whose next step is dropped on a full disk (A14)',
+    changes: [
+      [
+        'src/node/features/strong/first-epochs',
+        "'epochs.durable' }), 'step')",
+        "'epochs.durable' }), 'reply')",
+      ],
+    ],
+    story: ['test/sim/full-disk-stories', 'before the first epochs are saved'],
+  },
   // The seeds' watched key never expires, its transactions always write it, and no client reconnects.
   {
     name: 'a guard that overlooks an expiry (T13)',

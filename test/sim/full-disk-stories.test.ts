@@ -179,4 +179,45 @@ stories('strong keys stay readable after a write has met two full disks', () => 
   for (const at of [0, 1, 2]) assert.deepEqual(get(at).texts, ['old']);
 });
 
+const STRONG = [{ prefix: keyOfText('k'), home: 'default' }];
+
+stories('a node votes again after its disk was full during a change of acceptors', () => {
+  const { world, put, get } = clusterOf({ seed: 1, nodes: 4, founders: 3, strong: STRONG });
+  const [full, leaver, down, joiner] = world.hosts;
+  for (const key of KEYS) assert.equal(codeOf(put(0, 'v', { key }, 200)), 'applied');
+  fill(full);
+  down.node.changeMembership({ type: 'join', node: joiner.id, zone: '', weight: 1 });
+  world.clock.advance(30_000);
+  assert.ok(full.disk.waitsForSpace);
+  free(full);
+  world.clock.advance(30_000);
+  down.node.changeMembership({ type: 'leave', node: leaver.id });
+  world.clock.advance(60_000);
+  assert.equal(full.node.status().votes.missing, 0);
+  world.crash(down);
+  world.clock.advance(5000);
+  for (const key of KEYS) assert.deepEqual(get(0, 2, key, 500).texts, ['v']);
+  assert.equal(full.lives, 1);
+});
+
+stories('a prefix becomes strong although a disk fills before the first epochs are saved', () => {
+  const { world, ask, put } = cluster();
+  const [first] = world.hosts;
+  const stateOf = () => first.node.stateOf('firstEpochs').value;
+  const add = { type: 'admin', command: 'strong.add', args: { prefix: Buffer.from('k') } };
+  world.ask(first, { ...add, timeoutMs: 5000 }, () => undefined);
+  until(world, 'the epochs are proposed', () => stateOf() === 'accepting', 60_000, 0.05);
+  // The proposer's own vote is saved, and a write then waits for space while the other votes arrive.
+  for (const { name } of world.hosts.slice(1)) world.network.clog(name, first.name);
+  world.clock.advance(20);
+  blockCommit({ world, put: (...all) => put(...all.with(2, { ...all[2], w: 1 })) }, first);
+  for (const { name } of world.hosts.slice(1)) world.network.unclog(name, first.name);
+  until(world, 'the epochs are agreed', () => stateOf() === 'persisting');
+  free(first);
+  until(world, 'the proposer has finished', () => stateOf() === 'idle');
+  world.clock.advance(5000);
+  assert.equal(codeOf(put(0, 'v')), 'applied');
+  assert.ok(ask(1, { type: 'get', key: keyOfText('k'), timeoutMs: 3000 }).version > 0);
+});
+
 stories.run();

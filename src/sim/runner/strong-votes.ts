@@ -1,4 +1,5 @@
 /** Checks that every partition regains all its acceptors once the faults end, while clients read. */
+import type { Waits } from '../../../actors/epoch-changes.ts';
 import { bytesOfString, keyOfText } from '../../core/base/ids.ts';
 import type { StrongKeyReport } from '../../node/features/strong/strong-commands.ts';
 import { ownersOf, servingHosts } from '../checkers/checks.ts';
@@ -43,7 +44,25 @@ export class StrongVotes {
       () => faults().length === 0,
       () => `(${faults().join('; ')})`,
     );
+    this.#checkChangesEnd(stepper);
     this.#isChecked = true;
+  }
+
+  /** A change that never ends does no harm until its partition needs the next one. */
+  #checkChangesEnd(stepper: Stepper): void {
+    const hosts = servingHosts(this.#world);
+    const before = new Set(hosts.flatMap(changesAt));
+    const pending = (): readonly string[] =>
+      hosts.flatMap((host) =>
+        changesAt(host)
+          .filter((change) => before.has(change))
+          .map(({ kind, shard }) => `${kind} of ${shard} at ${host.id}`),
+      );
+    stepper.advanceUntil(
+      'each change of acceptors ends',
+      () => pending().length === 0,
+      () => `(${pending().join('; ')})`,
+    );
   }
 
   #faultAt(host: Host, key: string): string | undefined {
@@ -72,6 +91,9 @@ export class StrongVotes {
     return [...keys.values()];
   }
 }
+
+const changesAt = ({ node }: Host): Waits['busy'] =>
+  (node?.stateOf('epochChanges')?.context as Waits | undefined)?.busy ?? [];
 
 /** A node answers this command within the call. */
 const reportOf = ({ node }: Host, key: string): StrongKeyReport | undefined => {

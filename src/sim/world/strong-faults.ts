@@ -43,6 +43,22 @@ export const STRONG_FAULTS = {
       });
     },
   },
+  /** One disk is completely full while a node joins or leaves, and so while acceptors change. */
+  'full-acceptor': {
+    perSecondMax: 0.1,
+    strike: (world, strike) => {
+      const host = world.hosts[Math.floor(strike.other * world.hosts.length)]!;
+      const { faults } = host.disk;
+      world.say(`${host.id}'s disk is full`);
+      faults.freeBytes = 0;
+      world.during(3000 + strike.size * 5000, () => {
+        faults.freeBytes = 2 ** 40;
+        if (host.node === undefined) world.start(host);
+      });
+      MOVES.join.strike(world, strike);
+      if (strike.chance < 0.5) MOVES.leave.strike(world, strike);
+    },
+  },
 } as const satisfies Readonly<Record<string, Fault>>;
 
 const upset = (world: World, host: Host, strike: Strike): void => {

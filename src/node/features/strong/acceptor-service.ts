@@ -142,7 +142,7 @@ export class AcceptorService {
       const row = this.rowOf(shard, key);
       return row?.isDoubtful === false ? row.stamp : NO_STAMP;
     });
-    rows.whenAllDurable(() => answer({ type: 'stamps', stamps }));
+    rows.whenAllDurable(() => answer({ type: 'stamps', stamps }), 'reply');
   }
 
   /** S7: purges a tombstone, once all acceptors are known to hold the delete `stamp`. */

@@ -190,7 +190,7 @@ export class EpochChanges implements EpochChangesPorts {
   }
 
   awaitDurable(reply: Reply): void {
-    this.#dependencies.rows.whenAllDurable(() => reply({ type: 'rows.durable' }));
+    this.#dependencies.rows.whenAllDurable(() => reply({ type: 'rows.durable' }), 'step');
   }
 
   deletePage({ shard }: Change, reply: Reply): void {

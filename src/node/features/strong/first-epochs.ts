@@ -112,7 +112,7 @@ export class FirstEpochs implements FirstEpochsPorts {
   }
 
   awaitDurable(reply: Reply): void {
-    this.#dependencies.rows.whenAllDurable(() => reply({ type: 'epochs.durable' }));
+    this.#dependencies.rows.whenAllDurable(() => reply({ type: 'epochs.durable' }), 'step');
   }
 
   issueFounded({ home }: Founding): void {
@@ -133,8 +133,9 @@ export class FirstEpochs implements FirstEpochsPorts {
       const accepted = call.type === 'first.accept' ? call.proposal : vote.accepted;
       rows.setFirstVote(home, (vote = { home, promised, accepted }));
     }
-    rows.whenAllDurable(() =>
-      answer({ type: 'first', promised: vote.promised, accepted: vote.accepted }),
+    rows.whenAllDurable(
+      () => answer({ type: 'first', promised: vote.promised, accepted: vote.accepted }),
+      'reply',
     );
   }
 

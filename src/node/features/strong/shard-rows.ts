@@ -44,5 +44,5 @@ export const servePage = (
       rows: found,
       next: stored.at(-1)?.name,
     });
-  });
+  }, 'reply');
 };

@@ -87,7 +87,10 @@ export const strongParts = (dependencies: StrongDependencies): StrongParts => {
     const [{ disk }, history] = [rows, dependencies.map.historyDigest()];
     const { stalled, doubtful } = changes;
     const epochs = (call.digest ?? shards.digest) === shards.digest ? [] : shards.epochs;
-    rows.whenAllDurable(() => answer({ type: 'survey', disk, history, stalled, doubtful, epochs }));
+    rows.whenAllDurable(
+      () => answer({ type: 'survey', disk, history, stalled, doubtful, epochs }),
+      'reply',
+    );
   };
   const calls = new Calls(stored, serve);
   const all = { ...stored, acceptor, requests, calls };

@@ -203,15 +203,15 @@ export class StrongStore {
     return rows;
   }
 
-  /** Calls `task` once the votes and the row of `key` are durable, perhaps at once. */
+  /** Calls `task`, which is a reply, once the votes and the row of `key` are durable, perhaps at once. */
   whenDurable(shard: ShardId, key: Key, task: () => void): void {
     const isBuffered =
       this.#head.durable < this.#head.changed || this.#buffered.has(`${shard}\0${key}`);
-    if (isBuffered) this.whenAllDurable(task);
+    if (isBuffered) this.whenAllDurable(task, 'reply');
     else task();
   }
 
-  whenAllDurable(task: () => void, kind: DurableTask = 'reply'): void {
+  whenAllDurable(task: () => void, kind: DurableTask): void {
     this.#dependencies.store.whenAllDurable(task, kind);
   }
 
