@@ -19,6 +19,7 @@ import type { Storage, StorageOp, StorageTable } from '../ports/storage.ts';
 import { CommitQueue } from './commit-queue.ts';
 import { diskSpace } from './disk-space.ts';
 import { freeBytesAt, isFull } from './full-disk.ts';
+import { holdFile } from './held-file.ts';
 import { claimFile, draftOf, inUse, removeDrafts } from './lmdb-claim.ts';
 import { ensureFile, ensureLockFile } from './lmdb-create.ts';
 import { commitFailureOf } from './lmdb-failure.ts';
@@ -75,6 +76,7 @@ export const openLmdbStorage = (
   const path = resolve(dataDir, FILE);
   const { environment, releaseGuard } = openIntact(path, readAhead, purpose);
   const { root, tables, bytesMax } = environment;
+  const file = holdFile(path);
   let [isOpen, isClosing] = [true, false];
   const prefetched = new Map(
     TABLES.map((name): [StorageTable, PrefetchedTable] => [
@@ -97,8 +99,7 @@ export const openLmdbStorage = (
     } catch (error) {
       throw await commitFailureOf({ root, path, purpose, freeBytesBefore }, error);
     }
-    // A deleted file takes commits as before, but nobody will ever read them.
-    statSync(path);
+    file.check();
   };
   // LMDB writes the page that completes a commit with O_DSYNC, which on macOS reaches only the
   // cache of the drive.
@@ -192,6 +193,7 @@ export const openLmdbStorage = (
         const deadline = setTimeout(end, CLOSE_TIMEOUT_MS);
         isOpen = false;
         syncer?.close();
+        file.close();
         root.close().finally(releaseGuard).then(end, end);
       });
     },

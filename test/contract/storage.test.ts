@@ -176,6 +176,58 @@ deleting('a commit to a file that was deleted has failed', async (dir) => {
   assert.ok(result.type === 'failed' && result.reason.includes(dir), JSON.stringify(result));
 });
 
+const commitOf = (storage) => new Promise((resolve) => storage.commit([], resolve));
+
+deleting('a commit to a file that was replaced by its copy has failed', async (dir) => {
+  const storage = openLmdbStorage(dir);
+  const [path, copy] = [join(dir, 'coterie.mdb'), join(dir, 'copy')];
+  fs.copyFileSync(path, copy);
+  fs.utimesSync(path, 1, 1);
+  assert.deepEqual(await commitOf(storage), { type: 'durable' });
+  renameSync(copy, path);
+  const result = await commitOf(storage);
+  await closed(storage);
+  assert.match(result.reason ?? '', /coterie\.mdb was replaced by another file/);
+});
+
+/** Runs `body` on a file system that adds `offsets` to the inode numbers of names and descriptors. */
+const withInodes = async (offsets, body) => {
+  for (const name of ['statSync', 'fstatSync']) {
+    const real = fs[name];
+    mock.method(fs, name, (...args) => {
+      const stats = real(...args);
+      if (typeof stats?.ino === 'bigint') stats.ino += offsets[name]();
+      return stats;
+    });
+  }
+  syncBuiltinESMExports();
+  try {
+    await body();
+  } finally {
+    mock.restoreAll();
+    syncBuiltinESMExports();
+  }
+};
+
+inFolder('commits succeed where a name and its descriptor never have the same inode', (dir) =>
+  withInodes({ statSync: () => 1n, fstatSync: () => 0n }, async () => {
+    const storage = openLmdbStorage(dir);
+    const result = await commitOf(storage);
+    await closed(storage);
+    assert.deepEqual(result, { type: 'durable' });
+  }),
+);
+
+inFolder('a commit succeeds if the file is renumbered in the middle of its check', async (dir) => {
+  const storage = openLmdbStorage(dir);
+  let offset = 0n;
+  await withInodes({ statSync: () => offset, fstatSync: () => (offset = 1n) }, async () => {
+    const results = [await commitOf(storage), await commitOf(storage)];
+    await closed(storage);
+    assert.deepEqual(results, [{ type: 'durable' }, { type: 'durable' }]);
+  });
+});
+
 inFolder('a full row of the write log takes at most one page', async (dir) => {
   const storage = withWriteLog(openLmdbStorage(dir), nodeDigest);
   const key = (i: number) => new Uint8Array([1, i]);

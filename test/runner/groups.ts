@@ -73,6 +73,7 @@ const LONG: readonly string[] = [
   'live/recipes',
   'live/redis',
   'live/repair',
+  'live/replaced-file',
   'live/restore',
   'live/restore-overwrite',
   'live/restore-trial',
