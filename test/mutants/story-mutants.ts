@@ -922,6 +922,20 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     story: ['test/sim/full-disk-stories', 'strong keys stay readable'],
   },
   {
+    name: 'a large answer to a hedge that is sent at once (D8)',
+    changes: [
+      ['src/node/clients/client-api/client-session', 'request.hedge !== undefined', 'false'],
+    ],
+    story: ['test/sim/large-hedge-stories', 'receives each value about once'],
+  },
+  {
+    name: 'delayed answers that take all memory of their connection (D8)',
+    changes: [
+      ['src/node/clients/client-api/hedged-answers', ' || !this.#flow.mayDelayReply(bytes)', ''],
+    ],
+    story: ['test/sim/large-hedge-stories', 'leave memory for the other requests'],
+  },
+  {
     name: 'first epochs whose next step is dropped on a full disk (A14)',
     changes: [
       [

@@ -124,6 +124,7 @@ const LONG: readonly string[] = [
   'sim/line-stories',
   'sim/heavy-requests',
   'sim/hedge-stories',
+  'sim/large-hedge-stories',
   'sim/late-delete-stories',
   'sim/late-write-stories',
   'sim/eviction-stories',

@@ -221,6 +221,13 @@ export class FlowControl implements Holder {
     return this.#isWithinShare(0);
   }
 
+  /** Whether a reply may be kept back by choice, which must leave memory for other requests. */
+  mayDelayReply(bytes: number): boolean {
+    const { budget, config } = this.#parts;
+    const keptBytes = this.#unreadBytes + this.#replyBytes + bytes;
+    return keptBytes <= config.clientBufferBytesMax / 4 && budget.isPlentiful;
+  }
+
   /** Whether the client has so much unread that deferrable output should wait. */
   get isBehind(): boolean {
     return this.#unreadBytes > FREE_REPLY_BYTES.value;
