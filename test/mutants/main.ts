@@ -83,7 +83,7 @@ const tryMutant = (mutant: Mutant): Outcome => {
 };
 
 const isChosen = (mutant: Mutant): boolean => {
-  const words = 'story' in mutant ? mutant.name : `${mutant.name}\n${mutant.invariant}`;
+  const words = `${mutant.name}\n${mutant.invariant ?? ''}`;
   return command.args.length === 0 || command.args.some((part) => words.includes(part));
 };
 

@@ -26,6 +26,8 @@ export type StoryMutant = {
   readonly changes: readonly Change[];
   /** A story names a test file, and a part of the names of its tests that must fail. */
   readonly story: readonly [file: string, claim: string];
+  /** If the story runs one of the simulator's checkers, it must break this invariant. */
+  readonly invariant?: Invariant;
 };
 
 export type Mutant = SeedMutant | StoryMutant;

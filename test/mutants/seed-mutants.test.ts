@@ -10,7 +10,7 @@ import { checkChanges } from './trials.ts';
 const mutants = suite('the planted bugs');
 
 mutants('every invariant has one, and none names an invariant that does not exist', () => {
-  const named = new Set(SEED_MUTANTS.map(({ invariant }) => invariant));
+  const named = new Set([...SEED_MUTANTS, ...STORY_MUTANTS].flatMap((it) => it.invariant ?? []));
   assert.deepEqual([...named].sort(), Object.keys(INVARIANTS).sort());
 });
 

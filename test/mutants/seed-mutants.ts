@@ -174,20 +174,6 @@ const WRITES: readonly SeedMutant[] = [
     options: { ...CALM, n: 1 },
   },
   {
-    name: 'a hint dropped before delivery is confirmed',
-    changes: [
-      [
-        'src/node/repair/handoff/handoff-service',
-        "tell({ type: 'batch.sent',",
-        "this.forgetHints({ hints }); tell({ type: 'batch.sent',",
-      ],
-    ],
-    invariant: 'convergence',
-    // After a cut the node catches up, which also brings what the hint held (C11).
-    options: { faults: ['network'], keys: 100 },
-    needs: ({ hintsOnly, network }) => hintsOnly && network.loss > 0,
-  },
-  {
     name: 'a delivered hint that stays on disk',
     changes: [[STORE, "ops.push({ type: 'remove', table: 'hints', key: name });", '']],
     invariant: 'hints drain',
@@ -698,14 +684,6 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
 
 const TYPED_KEYS: readonly SeedMutant[] = [
   {
-    name: 'a round that removes an expired key after R answers (T1)',
-    changes: [['src/node/features/operations/round', 'open.holdsExpired &&', 'false &&']],
-    invariant: 'renewals in reach are heard',
-    // R owners must miss the renewal while another holds it, which is rare among three.
-    options: { ...STALE_OWNERS, nodes: 6, n: 5 },
-    needs: withLongLifetimes,
-  },
-  {
     name: 'a DEL that leaves an expired copy alone (T2)',
     changes: [
       ['src/core/datatypes/draft', "isInRecord || datatypeOf(this.#state) !== 'none'", 'false'],
@@ -1005,13 +983,6 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     ],
     invariant: 'commands agree with the value',
     options: CALM,
-    needs: withTypedKeys,
-  },
-  {
-    name: "a client's set that is dated anew by each node (T7)",
-    changes: [['src/node/features/operations/client-stamps', '{ stamp, ...request }', 'request']],
-    invariant: 'removed stays removed',
-    options: LOSSY,
     needs: withTypedKeys,
   },
   {

@@ -40,6 +40,32 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/cli/backup/owner-rows', 'sortNameOf(row) > from', 'true']],
     story: ['test/cli/backup/usage', 'another owner goes on'],
   },
+  // In most seeds, catch-up or anti-entropy repairs what the hint held.
+  {
+    name: 'a hint dropped before delivery is confirmed',
+    changes: [
+      [
+        'src/node/repair/handoff/handoff-service',
+        "tell({ type: 'batch.sent',",
+        "this.forgetHints({ hints }); tell({ type: 'batch.sent',",
+      ],
+    ],
+    story: ['test/sim/stories', 'a hint stays until its delivery'],
+    invariant: 'convergence',
+  },
+  // R owners must miss the renewal while another holds it, which is rare.
+  {
+    name: 'a round that removes an expired key after R answers (T1)',
+    changes: [['src/node/features/operations/round', 'open.holdsExpired &&', 'false &&']],
+    story: ['test/sim/expiry-stories', 'hears every owner'],
+    invariant: 'renewals in reach are heard',
+  },
+  // A set must be applied, lose its answer, and be retried only after a later write.
+  {
+    name: "a client's set that is dated anew by each node (T7)",
+    changes: [['src/node/features/operations/client-stamps', '{ stamp, ...request }', 'request']],
+    story: ['test/sim/set-stories', 'the repeat does not undo a later delete'],
+  },
   // A needless repair is harmless.
   {
     name: 'no second comparison in anti-entropy',

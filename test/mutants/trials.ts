@@ -39,7 +39,7 @@ export const checkChanges = ({ changes }: Mutant): void => {
 };
 
 /** Returns how the story failed. */
-export const catchByStory = ({ changes, story: [file, claim] }: StoryMutant): string => {
+export const catchByStory = ({ changes, story: [file, claim], invariant }: StoryMutant): string => {
   const run = (planted: readonly Change[]) => runWith(planted, [pathOf(`${file}.test`)], { claim });
   const clean = run([]);
   if (clean.status !== 0) throw new Error(`its story fails without the bug:\n${clean.stdout}`);
@@ -50,6 +50,9 @@ export const catchByStory = ({ changes, story: [file, claim] }: StoryMutant): st
   const failure = / FAIL .*\n\s*(.*)/.exec(stdout)?.[1];
   if (failure === undefined || /is not (defined|a function)/.test(stdout)) {
     throw new Error(`the changed code does not run:\n${stdout}${stderr}`);
+  }
+  if (invariant !== undefined && !failure.startsWith(`${invariant}:`)) {
+    throw new Error(`its story does not break "${invariant}": ${failure}`);
   }
   return failure;
 };

@@ -3,6 +3,7 @@ import * as assert from 'node:assert/strict';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { valueBytesIn } from '../../src/core/record/record-bytes.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
+import { copiesOf, staleCopyCheckOf } from '../../src/sim/checkers/stale-copies.ts';
 import { suite } from '../suite.ts';
 import { REAPING, codeOf, until } from './cluster.ts';
 import { KEY, requestOf, typed } from './typed-cluster.ts';
@@ -97,6 +98,29 @@ stories('a key survives a renewal that only the hint of a fallback still tells o
   world.start(world.hosts[c]);
   world.clock.advance(10_000);
   assert.equal(run(a, 'scard', { r: 3 }), 1);
+});
+
+stories('a write to an expired replica hears every owner, since one may hold a renewal', () => {
+  const config = { hintScanIntervalMs: 3_600_000, exchangeIntervalMs: 600_000 };
+  // A read of two owners misses the holder in at least two of these runs.
+  for (const place of [2, 3, 4]) {
+    const { world, run, owners } = setUp({ nodes: 6, n: 5, config });
+    const [first, next, holder] = [0, 1, place].map((at) => world.hosts[owners[at]]);
+    const lastChange = () => ({ expiresAt: first.node.recordOf(KEY).siblings[0].expiresAt });
+    run(owners[0], 'sadd old; pexpire 6000');
+    const expiry = lastChange();
+    for (const { name } of world.hosts)
+      if (name !== holder.name) world.network.cut(first.name, name);
+    assert.equal(run(owners[0], 'pexpire 600000', { w: 2, dw: 1 }, 900), 1);
+    const key = { name: KEY, add: { id: 0 }, expiry, renewal: lastChange() };
+    world.crash(first);
+    world.clock.advance(7000);
+    assert.deepEqual(copiesOf(world, key, 'renewal'), [holder.id]);
+    const check = staleCopyCheckOf(world, key);
+    const members = run(owners[1], 'sadd new; smembers');
+    check({ durable: [next.id], saw: { added: members.includes('old') ? [0] : [] } });
+    assert.deepEqual(members, ['new', 'old']);
+  }
 });
 
 stories('the removal does not hide a key that was begun anew out of reach', () => {

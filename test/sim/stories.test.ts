@@ -3,10 +3,12 @@ import * as assert from 'node:assert/strict';
 import { keyOfText, putId } from '../../src/core/base/ids.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import type { Node } from '../../src/node/node.ts';
+import { checkConvergence } from '../../src/sim/checkers/checks.ts';
 import type { Host } from '../../src/sim/world/world.ts';
 import type { HandledReply } from '../../src/wire/client-messages.ts';
+import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
-import { cluster, clusterOf, codeOf } from './cluster.ts';
+import { cluster, clusterOf, codeOf, until } from './cluster.ts';
 import { lastOf, requestOf } from './typed-cluster.ts';
 
 const stories = suite('stories');
@@ -30,6 +32,27 @@ stories('a replica that missed a write receives it from a hint', () => {
   world.crash(world.hosts[1]!);
   world.clock.advance(3000);
   assert.deepEqual(get(2, 1).texts, ['missed']);
+});
+
+stories('a hint stays until its delivery is confirmed', () => {
+  const { world, put } = cluster(3, 1, { exchangeIntervalMs: 600_000 });
+  const [holder, , target] = world.hosts;
+  const key = keyOfText('k');
+  let deliveries = 0;
+  world.observe(({ type, frame }) => {
+    if (type === 'frame')
+      deliveries += decodePeerFrame(frame).filter((it) => it.type === 'deliver').length;
+  });
+  // The link stays up, so the target has no reason to catch up by itself.
+  target.disk.faults.freeBytes = DEFAULT_CONFIG.replica.freeBytesMin / 2;
+  world.clock.advance(200);
+  assert.equal(codeOf(put(0, 'missed', {}, 20)), 'applied');
+  until(world, 'the hint is sent', () => deliveries > 0);
+  world.clock.advance(500);
+  assert.equal(target.node.recordOf(key), undefined);
+  target.disk.faults.freeBytes = 2 ** 40;
+  until(world, 'the hint is gone', () => holder.node.hintTargetsOf(key).length === 0);
+  checkConvergence(world, ['k']);
 });
 
 stories('a fourth node stands in for a dead owner, and hands over what it kept', () => {
