@@ -24,6 +24,8 @@ import type { MergerOnTrial } from '../../sim/merger-on-trial.ts';
 import { CommandFailure, integer, usage } from '../shared/exit.ts';
 import { durationIn } from '../shared/flag-values.ts';
 import { asUsage } from '../shared/settings.ts';
+import { addPairCounts, pairCountsOf, pairsText } from './pair-counts.ts';
+import type { PairCounts } from './pair-counts.ts';
 import { RunDigests } from './run-digests.ts';
 import type { Digests } from './run-digests.ts';
 
@@ -64,6 +66,7 @@ type Totals = {
   operations: number;
   virtualMs: number;
   readonly paths: Record<string, number>;
+  readonly pairs: PairCounts;
   /** For one seed: SHA-256 of its transcript, equal on every run and machine, and its recording. */
   transcript?: string;
   recording?: string;
@@ -76,6 +79,8 @@ const SHRINK_MS = 60_000;
 const SHRINK_RUNS = 300;
 /** Fewer seeds than this are not worth another process. */
 const SEEDS_PER_JOB = 10;
+/** Fewer runs miss so many pairs that a list of them says nothing. */
+const PAIRS_FROM_RUNS = 100;
 /** With `--minutes`, as many seeds as there is time for. */
 const ENDLESS = 100_000_000;
 
@@ -219,7 +224,15 @@ const runBatch = async (
   flags: SimulateFlags,
   wishes: Wishes,
 ): Promise<Totals> => {
-  const totals: Totals = { runs: 0, first, failed: [], operations: 0, virtualMs: 0, paths: {} };
+  const totals: Totals = {
+    runs: 0,
+    first,
+    failed: [],
+    operations: 0,
+    virtualMs: 0,
+    paths: {},
+    pairs: {},
+  };
   const endMs = performance.now() + (flags.minutes ?? Infinity) * 60_000;
   const recorder = flags.inspect === undefined ? undefined : new RunRecorder();
   for (let seed = first; seed < first + runs && performance.now() < endMs; seed++) {
@@ -231,7 +244,8 @@ const runBatch = async (
     if (flags.digests === true) (totals.digests ??= []).push(digests);
     const { operations, virtualMs, counters, broken } = result;
     const failed = broken === undefined ? [] : [seed];
-    count(totals, { runs: 1, failed, operations, virtualMs, paths: Object.fromEntries(counters) });
+    const [paths, pairs] = [Object.fromEntries(counters), pairCountsOf(result)];
+    count(totals, { runs: 1, failed, operations, virtualMs, paths, pairs });
     if (flags.trace === true) process.stdout.write(`${result.transcript.join('\n')}\n`);
     if (broken !== undefined && flags.json !== true) {
       process.stdout.write(tell(result, options, flags));
@@ -265,7 +279,15 @@ const runShared = async (
       return runElsewhere(['--from', `${from}`, '--runs', `${count}`, ...minutes, ...same]);
     }),
   );
-  const totals: Totals = { runs: 0, first, failed: [], operations: 0, virtualMs: 0, paths: {} };
+  const totals: Totals = {
+    runs: 0,
+    first,
+    failed: [],
+    operations: 0,
+    virtualMs: 0,
+    paths: {},
+    pairs: {},
+  };
   for (const part of parts) count(totals, part);
   for (const seed of flags.json === true ? [] : totals.failed) {
     const options = { seed, ...wishes };
@@ -279,6 +301,7 @@ const count = (totals: Totals, part: Omit<Totals, 'first'>): void => {
   totals.operations += part.operations;
   totals.virtualMs += part.virtualMs;
   totals.failed.push(...part.failed);
+  addPairCounts(totals.pairs, part.pairs);
   if (part.digests !== undefined) totals.digests = [...(totals.digests ?? []), ...part.digests];
   for (const [path, times] of Object.entries(part.paths)) {
     totals.paths[path] = (totals.paths[path] ?? 0) + times;
@@ -329,6 +352,7 @@ const print = (totals: Totals, tookMs: number, flags: SimulateFlags): void => {
       `${rate.operationsPerRun} operations per run, ${rate.seedsPerMinute} seeds per minute, ` +
       `${rate.speed} times real time\nhow often each case occurred: ${visited.join(', ')}\n`,
   );
+  if (runs >= PAIRS_FROM_RUNS) process.stdout.write(pairsText(totals.pairs));
 };
 
 /** The shortest story that breaks the same promise. */

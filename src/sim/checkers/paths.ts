@@ -112,7 +112,11 @@ export const PATHS = [
   'caught up with another site',
 ] as const;
 
+export type Path = (typeof PATHS)[number];
+
 export class Paths {
+  /** Hears of each visit as it happens. */
+  visited: ((name: string) => void) | undefined;
   readonly counts = new Map<string, number>();
   readonly #appliedPuts = new Set<PutId>();
   readonly #mortalPuts = new Set<PutId>();
@@ -124,6 +128,7 @@ export class Paths {
 
   add(name: string, by = 1): void {
     this.counts.set(name, (this.counts.get(name) ?? 0) + by);
+    if (by > 0) this.visited?.(name);
   }
 
   #hear(event: SimEvent): void {

@@ -20,6 +20,7 @@ import { SIGNED_ACCESS } from '../world/issuer.ts';
 import { InvariantBroken } from '../runtime/invariants.ts';
 import { OnlineJudge } from '../checkers/judge.ts';
 import type { Observer } from '../world/events.ts';
+import { Pairs } from '../checkers/pairs.ts';
 import { Paths } from '../checkers/paths.ts';
 import { scenarioOf } from '../world/scenario.ts';
 import type { Scenario, ScenarioOptions } from '../world/scenario.ts';
@@ -62,6 +63,8 @@ export type RunResult = {
   readonly transcript: readonly string[];
   /** How often each path was visited, and each fault struck. */
   readonly counters: ReadonlyMap<string, number>;
+  /** The kinds of fault that were active while each mechanism was at work. */
+  readonly pairs: Pairs['found'];
   readonly broken?: InvariantBroken;
   /** The phase in which it broke, or `end`. */
   readonly phase: Phase;
@@ -109,6 +112,7 @@ const run = (options: RunOptions): RunResult => {
   for (const host of world.hosts) host.featureSupport = featureSupport;
   if (observe !== undefined) world.observe(observe);
   const paths = new Paths(world);
+  const pairs = new Pairs(world, paths);
   const history = new History(scenario.limits);
   const judge = new OnlineJudge(world, scenario, history, digest);
   const baskets = basket && new Baskets(basket, world.random('baskets'));
@@ -142,11 +146,13 @@ const run = (options: RunOptions): RunResult => {
     watchers.start();
     pubsub.start();
     for (const strike of scenario.strikes) {
-      world.clock.schedule(() => {
+      const { kind, atMs, aimedAt } = strike;
+      const hit = (): void => {
         if (phase !== 'faults') return;
-        paths.add(strike.kind);
-        FAULTS[strike.kind].strike(world, strike);
-      }, strike.atMs);
+        paths.add(kind);
+        pairs.strike(kind, () => FAULTS[kind].strike(world, strike));
+      };
+      world.clock.schedule(aimedAt ? () => pairs.whenAtWork(aimedAt, hit) : hit, atMs);
     }
     stepper.advanceWhile(FAULTS_MS, () => !workload.isDone);
     side?.end(stepper);
@@ -155,6 +161,7 @@ const run = (options: RunOptions): RunResult => {
     slowReaders.end();
     pubsub.end();
     endFaults(world);
+    pairs.end();
     killForGood(world, scenario);
     enter('calm');
     const settleSide = (): void =>
@@ -186,6 +193,7 @@ const run = (options: RunOptions): RunResult => {
     operations: workload.operations,
     transcript: world.transcript,
     counters: paths.counts,
+    pairs: pairs.found,
     phase,
     ...(broken === undefined ? {} : { broken }),
   };

@@ -10,6 +10,8 @@ import type { Host } from './world.ts';
 export type SimEvent =
   /** A line of the transcript. */
   | { readonly type: 'said'; readonly text: string }
+  /** Something that has just begun, such as a fault, ends after `ms`. */
+  | { readonly type: 'lasts'; readonly ms: number }
   /** One frame between nodes, for `decodePeerFrame`. Simulated clients send no frames. */
   | {
       readonly type: 'frame';

@@ -9,13 +9,22 @@ import { valueIn, valuesOf } from '../../node/runtime/config/limits.ts';
 import type { PutCommand } from '../../wire/peer-messages.ts';
 import type { FaultName } from './fault-names.ts';
 import { DRIFT_MAX, FAULT_NAMES } from './faults.ts';
+import type { Mechanism } from './mechanisms.ts';
 import type { NetworkFaults } from '../runtime/network.ts';
 import { pick, randomStream } from '../runtime/random.ts';
 import { siteLayoutOf } from './site-layout.ts';
 import type { SiteLayout } from './site-layout.ts';
 import { SITE_FAULTS } from './sites.ts';
 import { STRONG_FAULTS } from './strong-faults.ts';
-import { fullOrNone, knobsOf, loweredOf, networkOf, someOf, strikesOf } from './swarm.ts';
+import {
+  fullOrNone,
+  knobsOf,
+  loweredOf,
+  networkOf,
+  someOf,
+  strikesOf,
+  withAimedStrikes,
+} from './swarm.ts';
 import type { Strike } from './swarm.ts';
 
 /** One operation of a client. */
@@ -215,6 +224,14 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     : keysOf(options.keys ?? (hasScans ? drawn.keys + SCANNED_KEYS : drawn.keys));
   const spares = mayStrike(options, 'join') || mayStrike(options, 'replace') ? drawn.spares : 0;
   const layout = hasSites ? siteLayoutOf(seed, { founders, spares, n }) : undefined;
+  const evicts = side === 'typed' && !hintsOnly && randomStream(seed, 'evicts').fraction() < 0.5;
+  // These work only for moments, so a fault at a random time rarely meets them.
+  const brief: readonly Mechanism[] = [
+    'rebalancing',
+    ...(strong ? (['reconfiguration'] as const) : []),
+    ...(evicts ? (['eviction'] as const) : []),
+  ];
+  const strikes = strikesOf(seed, possible, options.baskets ? SPLITS : []);
   return {
     seed,
     founders: layout?.founders ?? founders,
@@ -233,7 +250,7 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     },
     strong,
     side,
-    evicts: side === 'typed' && !hintsOnly && randomStream(seed, 'evicts').fraction() < 0.5,
+    evicts,
     transactions: side === 'typed' || side === 'strong' ? transactionsOf(seed) : undefined,
     holdsFeatures,
     network: networkOf(seed, mayStrike(options, 'network') ? networkShare : 0),
@@ -245,7 +262,7 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     clientSkewMs: Array.from({ length: clients }, () =>
       calm ? 0 : Math.floor((random.fraction() - 0.5) * 2000),
     ),
-    strikes: strikesOf(seed, possible, options.baskets ? SPLITS : []).filter(
+    strikes: withAimedStrikes(seed, strikes, brief).filter(
       ({ index }) => options.onlyStrikes?.includes(index) ?? true,
     ),
     hintsOnly,

@@ -8,6 +8,7 @@ import type { NetworkFaults } from '../runtime/network.ts';
 import { pick, randomStream } from '../runtime/random.ts';
 import type { FaultName } from './fault-names.ts';
 import { FAULTS } from './faults.ts';
+import type { Mechanism } from './mechanisms.ts';
 import { SITE_FAULTS } from './sites.ts';
 import { STRONG_FAULTS } from './strong-faults.ts';
 
@@ -16,6 +17,8 @@ export type Strike = {
   readonly index: number;
   readonly kind: FaultName;
   readonly atMs: number;
+  /** If set, the strike waits from `atMs` until this mechanism is at work. */
+  readonly aimedAt?: Mechanism;
   readonly where: number;
   readonly other: number;
   readonly size: number;
@@ -26,6 +29,8 @@ export type Strike = {
 export const FAULTS_MS = 20_000;
 /** A kind that is on strikes for the first time within this time, however rare it is. */
 const FIRST_STRIKE_MS_MAX = 8000;
+/** Aimed strikes begin to wait within this time, and so in a random order. */
+const AIMED_FROM_MS_MAX = 2000;
 /** About so many kinds of fault are on in a seed. */
 const KINDS_ON = [2, 3, 4, 4, 5, 6, 8, 12];
 
@@ -81,13 +86,32 @@ export const strikesOf = (
     .map((strike, index) => ({ index, ...strike }));
 };
 
+/** Adds one strike of each kind that is on, aimed at each of the `mechanisms`. */
+export const withAimedStrikes = (
+  seed: number,
+  strikes: readonly Strike[],
+  mechanisms: readonly Mechanism[],
+): readonly Strike[] => {
+  const aimed = [...new Set(strikes.map(({ kind }) => kind))].flatMap((kind) =>
+    mechanisms.map((aimedAt) => {
+      const random = randomStream(seed, `fault ${kind} at ${aimedAt}`);
+      return { aimedAt, ...strikeAt(kind, random.fraction() * AIMED_FROM_MS_MAX, random) };
+    }),
+  );
+  return [...strikes, ...aimed.map((strike, at) => ({ index: strikes.length + at, ...strike }))];
+};
+
+const strikeAt = (kind: FaultName, atMs: number, random: Random): Omit<Strike, 'index'> => {
+  const [where, other] = [random.fraction(), random.fraction()];
+  return { kind, atMs, where, other, size: random.fraction(), chance: random.fraction() };
+};
+
 const atFullRate = (kind: FaultName, random: Random): readonly Omit<Strike, 'index'>[] => {
   const pauseMs = (): number =>
     (-1000 * Math.log(1 - random.fraction())) / FAULTS[kind].perSecondMax;
   const strikes: Omit<Strike, 'index'>[] = [];
   for (let atMs = pauseMs() % FIRST_STRIKE_MS_MAX; atMs < FAULTS_MS; atMs += pauseMs()) {
-    const [where, other] = [random.fraction(), random.fraction()];
-    strikes.push({ kind, atMs, where, other, size: random.fraction(), chance: random.fraction() });
+    strikes.push(strikeAt(kind, atMs, random));
   }
   return strikes;
 };

@@ -441,6 +441,7 @@ export class World {
     };
     this.#ends.add(once);
     this.clock.schedule(once, ms);
+    this.#tell({ type: 'lasts', ms });
   }
 
   /** Runs `strike` at the instant of the next acknowledgement of a write. */
