@@ -4,6 +4,7 @@ import { databaseKey } from '../../../../src/core/base/databases.ts';
 import { keyOfText, putId } from '../../../../src/core/base/ids.ts';
 import {
   defaultsOf,
+  doubtsOfDefaults,
   parsePrefixDefaults,
   resolved,
 } from '../../../../src/node/requests/coordinator/prefix-defaults.ts';
@@ -48,6 +49,23 @@ defaults(
 
 defaults('a strict put has as many disks as acks, though its prefix wants fewer', () => {
   assert.equal(put('s:long:1', { strict: true }).dw, 3);
+});
+
+defaults('entries that no comma separates are accepted as one prefix, with a warning', () => {
+  // A comma separates nothing inside an element of an array.
+  for (const between of [' ', ';', '; ', '\n', '\r\n', '\t', '\u00a0', ',', '|', '+', '']) {
+    for (const first of ['session:=ttl:30m', 's: = LWW', 'cart:=w:3+dw:1', 'page:=evict']) {
+      const texts = [`${first}${between}cache:=evict`];
+      assert.equal(parsePrefixDefaults(texts).length, 1);
+      assert.match(doubtsOfDefaults(texts).join(), /is read as one prefix, .* commas/, texts[0]);
+    }
+  }
+  assert.match(doubtsOfDefaults(['session:=tll:30m cache:=evict']).join(), /one prefix/);
+});
+
+defaults('a prefix may contain = or a space without a warning', () => {
+  const texts = ['user=42:=lww', 'my cache:=evict', 'a;b=w:3', 'mode=r:=r:1', 's: = ttl:1h 30min'];
+  assert.deepEqual(doubtsOfDefaults(texts), []);
 });
 
 defaults.run();
