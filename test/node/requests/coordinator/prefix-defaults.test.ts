@@ -68,4 +68,26 @@ defaults('a prefix may contain = or a space without a warning', () => {
   assert.deepEqual(doubtsOfDefaults(texts), []);
 });
 
+defaults('a TTL without evict inside a cache gets a warning, in either order', () => {
+  const texts = ['cache:=evict', 'cache:img:=ttl:1d'];
+  for (const given of [texts, texts.toReversed()]) {
+    assert.equal(
+      defaultsOf(parsePrefixDefaults(given), keyOfText('cache:img:1')).evicts,
+      undefined,
+    );
+    const [doubt, ...others] = doubtsOfDefaults(given);
+    assert.match(doubt, /"cache:img:" are never evicted.* "cache:img:=ttl:1d\+evict"/);
+    assert.deepEqual(others, []);
+  }
+});
+
+defaults('other prefixes in and around a cache get no warning', () => {
+  for (const other of ['cache:img:=ttl:1d+evict', 'cache:keep:=w:3', 'c=ttl:1d', 's:=ttl:1d'])
+    assert.deepEqual(doubtsOfDefaults(['cache:=evict', other]), [], other);
+  const ignored = doubtsOfDefaults(['cache:=lww', 'cache:=evict', 'cache:img:=ttl:1d']);
+  assert.deepEqual(ignored, [
+    'defaults "cache:=evict" is ignored, because "cache:=lww" has the same prefix',
+  ]);
+});
+
 defaults.run();
