@@ -64,6 +64,36 @@ command('config --effective says where each value comes from', async () => {
   assert.match(table.stdout, /^suspicion\.downAfterMs +2 s +file \(.*node\.json\)$/m);
 });
 
+command('config --effective prints its table, then rejects defaults as a start does', async () => {
+  const cache = ['--defaults', 'cache:=evict'];
+  for (const [flags, reason] of [
+    [cache, /needs a size limit/],
+    [[...cache, '--replica-evict-bytes', '1kB'], /at least 1MiB/],
+    [[...cache, '--replica-evict-bytes', '1GiB', '--strong', 'cache:'], /never evicted/],
+    [['--defaults', 'cache:=evcit'], /--defaults "cache:=evcit": expected/],
+  ]) {
+    const table = await cli(['config', '--effective', ...flags]);
+    assert.equal(table.code, 2, flags.join(' '));
+    assert.match(table.stdout, /^defaults +cache:=ev/m);
+    assert.match(table.stderr, reason);
+    const start = await cli(['start', '--data', join(dir, 'never'), ...flags]);
+    assert.equal(start.code, 2);
+    assert.ok(start.stderr.endsWith(table.stderr), start.stderr);
+  }
+  const json = await cli(['config', '--effective', '--json', ...cache]);
+  assert.deepEqual([json.code, JSON.parse(json.stdout).defaults.value], [2, ['cache:=evict']]);
+});
+
+command('config --effective needs no data or credentials, and only warns of doubts', async () => {
+  const flags = ['--replica-evict-bytes=1GiB', '--listen=0.0.0.0:0', '--tokens-file=absent.json'];
+  const check = (defaults) => cli(['config', '--effective', '--defaults', defaults, ...flags]);
+  const valid = await check('session:=ttl:30m,cache:=evict');
+  assert.deepEqual([valid.code, valid.stderr], [0, '']);
+  const doubtful = await check('session:=ttl:30m cache:=evict');
+  assert.equal(doubtful.code, 0);
+  assert.match(doubtful.stderr, /is read as one prefix/);
+});
+
 command('says nothing to a reader that has seen enough, and ends', async () => {
   const child = startCli(['simulate', '--help']);
   child.stdout!.destroy();

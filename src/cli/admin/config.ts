@@ -1,5 +1,7 @@
 /** `coterie config`: every setting, and with `--effective` its value and where it comes from. */
 import type { Command } from 'commander';
+import { doubtsOfDefaults } from '../../node/requests/coordinator/prefix-defaults.ts';
+import type { Config } from '../../node/runtime/config/config.ts';
 import { settingsDocument } from '../../node/runtime/config/settings-document.ts';
 import {
   SETTINGS,
@@ -9,12 +11,14 @@ import {
   variableOf,
 } from '../../node/runtime/config/settings.ts';
 import type { Effective, Setting } from '../../node/runtime/config/settings.ts';
-import { asUsage, settingsOf, withSettings } from '../shared/settings.ts';
+import { checkCache } from '../../server/cache-check.ts';
+import { asUsage, parseDefaults, settingsOf, withSettings } from '../shared/settings.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import type { Client } from '../../client/index.ts';
 import { answered, ask, askEveryNode, refuseSilence, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { tableText } from '../shared/table.ts';
+import { note } from '../shared/terminal.ts';
 
 type ConfigFlags = {
   readonly effective?: boolean;
@@ -32,10 +36,11 @@ export const addConfigCommand = (program: Command): void => {
     .addHelpText('after', '\nExample:\n  COTERIE_PATIENCE_MS=50ms coterie config --effective\n')
     .action((flags: ConfigFlags, command: Command) => {
       const settings = settingsOf(command);
-      asUsage(() => configFrom(settings));
+      const limits = asUsage(() => configFrom(settings));
       if (flags.markdown === true) process.stdout.write(settingsDocument());
       else if (flags.json === true) print(Object.fromEntries(settings.map(jsonOf)));
       else process.stdout.write(flags.effective === true ? effective(settings) : all(settings));
+      if (flags.effective === true) checkDefaults(settings, limits);
     });
   shows(config.command('running'), 'config running --url ws://127.0.0.1:7400')
     .description('show the current limits and log levels of a running node')
@@ -54,6 +59,15 @@ export const addConfigCommand = (program: Command): void => {
       const flags = command.optsWithGlobals<OperatorFlags>();
       return withClient(flags, (client) => set(client, name, value, flags));
     });
+};
+
+/** Warns and fails as a start would for `defaults`. */
+const checkDefaults = (settings: readonly Effective[], limits: Config): void => {
+  const listOf = (name: string): readonly string[] =>
+    settings.find(({ setting }) => setting.name === name)!.value as readonly string[];
+  const defaults = parseDefaults(listOf('defaults'));
+  for (const doubt of doubtsOfDefaults(listOf('defaults'))) note(doubt);
+  asUsage(() => checkCache(defaults, limits, listOf('strong')));
 };
 
 type Running = {

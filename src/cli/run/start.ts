@@ -12,8 +12,7 @@ import { quit } from '../../server/ending.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
 import type { ClusterMessage } from './local-cluster.ts';
 import { tuneCollector } from './node-flags.ts';
-import { parsePrefixDefaults } from '../../node/requests/coordinator/prefix-defaults.ts';
-import { asUsage, settingsOf, withSettings } from '../shared/settings.ts';
+import { asUsage, parseDefaults, settingsOf, withSettings } from '../shared/settings.ts';
 import { onStopSignals } from '../shared/signals.ts';
 
 export const addStartCommand = (program: Command): void => {
@@ -57,6 +56,7 @@ const optionsFrom = (settings: readonly Effective[]): NodeOptions => {
   const weight = numbers['weight'];
   if (data === undefined) throw usage('--data: a data directory is needed');
   if (bootstrap !== undefined) checkOwnEntry(bootstrap, { id, zone, weight });
+  parseDefaults(lists['defaults']!);
   return {
     dataDir: data,
     seeds: lists['seed']!,
@@ -64,7 +64,7 @@ const optionsFrom = (settings: readonly Effective[]): NodeOptions => {
     config: asUsage(() => configFrom(settings)),
     origins: lists['origins']!,
     stopping: values.get('drain') === true ? 'hand-over' : 'at-once',
-    defaults: checkedDefaults(lists['defaults']!),
+    defaults: lists['defaults']!,
     readAhead: values.get('readAhead') === true,
     holdFeatures: values.get('holdFeatures') === true,
     insecure: values.get('insecure') === true,
@@ -94,15 +94,6 @@ const optionsFrom = (settings: readonly Effective[]): NodeOptions => {
     recoverStrong: values.get('recoverStrong') === true,
     hosts: lists['hosts']!.length === 0 ? undefined : lists['hosts'],
   };
-};
-
-const checkedDefaults = (texts: readonly string[]): readonly string[] => {
-  try {
-    parsePrefixDefaults(texts);
-    return texts;
-  } catch (error) {
-    throw usage(`--${(error as Error).message}`);
-  }
 };
 
 /** The parent process, if there is one, kills and starts nodes for the inspector's page. */

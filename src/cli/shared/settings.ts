@@ -6,6 +6,8 @@ import { textOfFile } from '../../adapters/text-file.ts';
 import { userPath } from '../../adapters/user-path.ts';
 import { parseJson } from '../../core/input/json.ts';
 import { parseList } from '../../core/input/words.ts';
+import { parsePrefixDefaults } from '../../node/requests/coordinator/prefix-defaults.ts';
+import type { PrefixDefaults } from '../../node/requests/coordinator/prefix-defaults.ts';
 import {
   SETTINGS,
   effectiveSettings,
@@ -68,6 +70,15 @@ export const asUsage = <T>(task: () => T): T => {
   } catch (error) {
     if (error instanceof RangeError) throw usage(error.message);
     throw error;
+  }
+};
+
+/** Throws a usage failure that names an invalid entry of `--defaults`. */
+export const parseDefaults = (texts: readonly string[]): PrefixDefaults => {
+  try {
+    return parsePrefixDefaults(texts);
+  } catch (error) {
+    throw usage(`--${(error as Error).message}`);
   }
 };
 
