@@ -5,19 +5,21 @@ import { appendFileSync, mkdtempSync, rmSync, statSync, truncateSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-const MOUNT = 'mount -t tmpfs -o size=$1 tmpfs "$2"';
+const MOUNT = 'mount -t tmpfs -o $1 tmpfs "$2"';
 const inNamespace = (script, ...args) => ['--mount', 'sh', '-c', script, '-', ...args];
 
 /** Adds tests that need `smallDisk`, or skips them where it cannot be mounted. */
 export const withSmallDisks = (tests) =>
   tests.skipIf(
-    spawnSync('unshare', inNamespace(MOUNT, '1m', tmpdir())).status !== 0,
+    spawnSync('unshare', inNamespace(MOUNT, 'size=1m', tmpdir())).status !== 0,
     'only root on Linux can mount a file system',
   );
 
-export const smallDisk = async (mebibytes) => {
+/** The root directory takes one of the `inodes`; 0 means no limit. */
+export const smallDisk = async (mebibytes, inodes = 0) => {
   const mountPoint = mkdtempSync(join(tmpdir(), 'coterie-small-disk-'));
-  const args = inNamespace(`${MOUNT} && echo mounted && read _`, `${mebibytes}m`, mountPoint);
+  const limits = `size=${mebibytes}m,nr_inodes=${inodes}`;
+  const args = inNamespace(`${MOUNT} && echo mounted && read _`, limits, mountPoint);
   const holder = spawn('unshare', args, { stdio: ['pipe', 'pipe', 'inherit'] });
   await once(holder.stdout, 'data');
   const root = `/proc/${holder.pid}/root${mountPoint}`;

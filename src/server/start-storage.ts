@@ -1,6 +1,7 @@
 /** Opens the data directory of a starting node, whose predecessor may still be stopping. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DataDirectoryError, lockDataDirectory } from '../adapters/data-lock.ts';
+import { freeInodesAt } from '../adapters/free-inodes.ts';
 import { START_ADVICE, freeBytesAt, fullDiskText, isFull } from '../adapters/full-disk.ts';
 import { pinoTrace } from '../adapters/pino-trace.ts';
 import { systemClock } from '../adapters/system-clock.ts';
@@ -11,6 +12,8 @@ import { openStorage } from './storage.ts';
 type LockedStorage = { readonly storage: Storage; readonly unlock: () => void };
 
 const RETRY_MS = 100;
+/** Enough for a start. One that fails deletes its temporary files, so it may leave a few free. */
+const START_INODES = 16;
 
 /** A holder in another container shows only when the file is opened. */
 const open = ({ options, config }: StartPlan): LockedStorage => {
@@ -24,13 +27,22 @@ const open = ({ options, config }: StartPlan): LockedStorage => {
   }
 };
 
+/** What the file system lacks, and what to do; undefined if it lacks nothing. */
+const shortageAt = (path: string, reason: string): string | undefined => {
+  const freeBytes = freeBytesAt(path);
+  if (isFull(freeBytes)) return `${fullDiskText(freeBytes)}. ${START_ADVICE}`;
+  const inodes = freeInodesAt(path) ?? Infinity;
+  if (inodes >= START_INODES || !/no space/i.test(reason)) return undefined;
+  return `the file system has run out of inodes (${inodes} free). Delete at least ${START_INODES} other files on it, and restart the node on the same directory.`;
+};
+
 /** Any step of opening may fail on a full disk, and each has its own error for that. */
 const withDiskAdvice = (error: DataDirectoryError): DataDirectoryError => {
   const { problem } = error;
-  const freeBytes = freeBytesAt(problem.path);
-  if (problem.type !== 'unusable' || !isFull(freeBytes)) return error;
-  const reason = `${fullDiskText(freeBytes)}. ${START_ADVICE} (${problem.reason})`;
-  return new DataDirectoryError({ ...problem, reason });
+  if (problem.type !== 'unusable') return error;
+  const shortage = shortageAt(problem.path, problem.reason);
+  if (shortage === undefined) return error;
+  return new DataDirectoryError({ ...problem, reason: `${shortage} (${problem.reason})` });
 };
 
 /** Rejects with DataDirectoryError: after `lockWaitMs` if another process holds it, else at once. */

@@ -153,4 +153,17 @@ for (const [name, prepare] of Object.entries(DIRECTORIES)) {
   });
 }
 
+full('a start without free inodes names them, and how many it needs', async () => {
+  // Each of these counts fails at another file.
+  for (const free of [0, 1, 2, 3, 4, 5]) {
+    await using disk = await smallDisk(256, 1 + free);
+    await using node = launchOn(join(disk.root, 'data'));
+    assert.deepEqual(await node.exited, [3, null], node.log());
+    assert.match(node.log(), /run out of inodes \(\d free\)\. Delete at least 16 other files/);
+  }
+  await using disk = await smallDisk(256, 1 + 16);
+  await using node = await start(join(disk.root, 'data'));
+  await eventually('it serves', () => node.events().includes('node.serving'));
+});
+
 tests.run();
