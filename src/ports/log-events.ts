@@ -46,6 +46,7 @@ export const LOG_EVENTS = {
   'node.phase': 'This node entered another phase of readiness.',
   'node.serving': 'This node is a member of the cluster, and serves clients.',
   'node.stalled': 'The process was paused, and refuses the writes that waited.',
+  'node.start.failed': 'This node could not start.',
   'node.started': 'This node has loaded its data.',
   'node.starting': 'This node is starting.',
   'node.stop.unsaved': 'The last commit of the shutdown failed, so buffered changes are lost here.',

@@ -94,6 +94,27 @@ command('config --effective needs no data or credentials, and only warns of doub
   assert.match(doubtful.stderr, /is read as one prefix/);
 });
 
+command('a failed start logs its reason as an error, and then prints it', async () => {
+  await using holder = await startNode({ temporary: true });
+  const start = ['start', '--id', 'n7', '--data', join(dir, 'failed'), '--admin', 'off'];
+  const taken = [...start, '--listen', new URL(holder.url).host];
+  for (const [args, exitCode, cause] of [
+    [taken, 3, /EADDRINUSE/],
+    [[...start, '--defaults', 'cache:=evict'], 2, /needs a size limit/],
+    [[...start, '--defaults', 'redis://me:secret@host'], 2, /redis:\/\/\*\*\*@host/],
+  ]) {
+    const { code, stderr } = await cli(args);
+    assert.equal(code, exitCode, stderr);
+    const [logged, printed] = stderr.trimEnd().split('\n').slice(-2);
+    const { level, event, node, reason } = JSON.parse(logged);
+    assert.deepEqual([level, event, node], [50, 'node.start.failed', 'n7']);
+    assert.match(reason, cause);
+    assert.equal(printed, `coterie: ${reason}`);
+  }
+  const silent = await cli([...taken, '--log-level', 'silent']);
+  assert.match(silent.stderr, /^coterie: .*EADDRINUSE.*\n$/);
+});
+
 command('says nothing to a reader that has seen enough, and ends', async () => {
   const child = startCli(['simulate', '--help']);
   child.stdout!.destroy();

@@ -30,9 +30,13 @@ const CAUSED_BY_USER: ReadonlySet<unknown> = new Set([
   'strong.declared',
 ]);
 
-/** Shows every line: node, level, event and facts. */
+/** The node repeats the reason of this event as plain text. */
+const REPEATED_EVENT = 'node.start.failed';
+
+/** Shows node, level, event and facts, for events of every level. */
 export const fullLog: LineFormat = (id, line) => {
   const entry = entryOf(line);
+  if (entry?.event === REPEATED_EVENT) return undefined;
   return entry === undefined ? `${id.padEnd(4)} ${line}` : textOf(id, entry);
 };
 
@@ -45,7 +49,7 @@ export const quietLog = (hasStarted: () => boolean): LineFormat => {
   const down = new Set<string>();
   return (id, line) => {
     const entry = entryOf(line);
-    if (entry === undefined) return fullLog(id, line);
+    if (entry === undefined || entry.event === REPEATED_EVENT) return fullLog(id, line);
     const { level, event, peer } = entry;
     if (event === 'peer.down') down.add(`${id} ${peer}`);
     const isShown =

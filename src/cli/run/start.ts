@@ -1,5 +1,6 @@
 /** `coterie start`: one node in the foreground. */
 import type { Command } from 'commander';
+import { pinoTrace } from '../../adapters/pino-trace.ts';
 import { startNode } from '../../index.ts';
 import type { NodeOptions, RunningNode } from '../../index.ts';
 import type { ProcessHost, ProcessState } from '../../inspector/data/records.ts';
@@ -14,23 +15,24 @@ import type { ClusterMessage } from './local-cluster.ts';
 import { tuneCollector } from './node-flags.ts';
 import { asUsage, parseDefaults, settingsOf, withSettings } from '../shared/settings.ts';
 import { onStopSignals } from '../shared/signals.ts';
+import { withoutPasswords } from '../shared/terminal.ts';
 
 export const addStartCommand = (program: Command): void => {
   withSettings(program.command('start'))
     .description('run a node; SIGINT or SIGTERM starts a graceful shutdown')
     .addHelpText('after', '\nExample:\n  coterie start --id a --data ./a --bootstrap a\n')
     .action(async (_: unknown, command: Command) => {
-      const options = optionsFrom(settingsOf(command));
-      tuneCollector(Number(options.memory ?? 0));
-      const starting = start(options);
+      const starting = start(settingsOf(command));
       // Also while it starts: it may have read its files before they changed.
       process.on('SIGHUP', () => void starting.then(reload, () => undefined));
       await untilSignal(await starting);
     });
 };
 
-const start = async (options: NodeOptions): Promise<RunningNode> => {
+const start = async (settings: readonly Effective[]): Promise<RunningNode> => {
   try {
+    const options = optionsFrom(settings);
+    tuneCollector(Number(options.memory ?? 0));
     const node = await startNode(options);
     process.send?.({
       id: node.id,
@@ -41,10 +43,22 @@ const start = async (options: NodeOptions): Promise<RunningNode> => {
     });
     return node;
   } catch (error) {
+    if (!(error instanceof Error)) throw error;
+    logFailure(settings, error.message);
+    if (error instanceof CommandFailure) throw error;
     if (error instanceof RangeError) throw usage(error.message);
-    if (error instanceof Error) throw new CommandFailure(error.message, EXIT.refused);
-    throw error;
+    throw new CommandFailure(error.message, EXIT.refused);
   }
+};
+
+/** Log collectors may drop the plain text with which the command ends. */
+const logFailure = (settings: readonly Effective[], reason: string): void => {
+  const valueOf = (name: string): unknown =>
+    settings.find(({ setting }) => setting.name === name)!.value;
+  const id = valueOf('id') as NodeOptions['id'];
+  const level = valueOf('logLevel') as NodeOptions['logLevel'];
+  const trace = pinoTrace(level ?? 'info', id === undefined ? {} : { node: id });
+  trace.log('error', 'node.start.failed', { reason: withoutPasswords(reason) });
 };
 
 const optionsFrom = (settings: readonly Effective[]): NodeOptions => {

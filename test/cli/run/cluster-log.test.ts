@@ -22,6 +22,12 @@ log('shows warnings, errors and plain text before the banner', () => {
   assert.equal(format('n1', line(30, 'node.serving')), undefined);
 });
 
+log('leaves out the event of a failed start, whose reason follows as text', () => {
+  const failed = line(50, 'node.start.failed', { reason: 'the port is in use' });
+  for (const format of [fullLog, quietLog(() => false)])
+    assert.equal(format('n1', failed), undefined);
+});
+
 log('says how many similar lines were omitted', () => {
   assert.equal(
     quietLog(() => true)('n1', line(40, 'peer.unproved', { unsaid: 4 })),
