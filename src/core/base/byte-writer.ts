@@ -147,7 +147,7 @@ export class ByteWriter {
   }
 
   /** `copy`: room for the result, of its length, if it is not to lie among the others. */
-  take(copy = RESULTS.room(this.#length)): Uint8Array {
+  take(copy: Uint8Array = RESULTS.room(this.#length)): Uint8Array {
     copy.set(this.view());
     this.#end();
     return copy;
