@@ -229,19 +229,22 @@ live(
 );
 
 live('bad flags end with exit code 2 and name the option [bad input 22b]', async () => {
-  for (const args of [
-    ['start', '--data', 'x', '--listen', '127.0.0.1:70000'],
-    ['start', '--data', 'x', '--nonsense'],
-    ['start', '--data', 'x', '--id', 'a', '--bootstrap', 'b,c'],
-    ['start', '--data', 'x', '--listen', '0.0.0.0:0'],
-    ['put', 'k', 'v', '--w', 'two'],
-    ['put', 'k', 'v', '--url', 'http://127.0.0.1:1'],
-    ['cluster', '--nodes', '0'],
+  for (const [args, option] of [
+    [['start', '--data', 'x', '--listen', '127.0.0.1:70000'], '--listen'],
+    [['start', '--data', 'x', '--nonsense'], '--nonsense'],
+    [['start', '--data', 'x', '--id', 'a', '--bootstrap', 'b,c'], '--bootstrap'],
+    [['start', '--data', 'x', '--listen', '0.0.0.0:0'], '--insecure'],
+    [['put', 'k', 'v', '--w', 'two'], '--w '],
+    [['put', 'k', 'v', '--url', 'http://127.0.0.1:1'], '--url'],
+    [['cluster', '--nodes', '0'], '--nodes'],
   ]) {
     const { code, stderr } = await cli(args);
     assert.equal(code, 2, `${args.join(' ')}: ${stderr}`);
-    assert.notEqual(stderr, '');
+    assert.ok(stderr.includes(option), `${option} is not named in: ${stderr}`);
   }
+  const { code, stderr } = await cli(['put', 'k', 'v'], 'http://127.0.0.1:1');
+  assert.equal(code, 2);
+  assert.match(stderr, /COTERIE_URL: expected ws:/);
 });
 
 live('a number that is none is told with its option', async () => {

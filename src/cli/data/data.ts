@@ -133,11 +133,12 @@ export const withClient = async (
 /** The addresses that the flags or the environment name. */
 export const urlsOf = (flags: ConnectionFlags): readonly string[] => {
   const text = flags.url ?? process.env['COTERIE_URL'] ?? DEFAULT_URL;
+  const source = flags.url === undefined ? 'COTERIE_URL' : '--url';
   refuseRedisAddress(text);
   const typed = parseList(text) ?? [];
   return (typed.length === 0 ? [text] : typed).map((each) => {
     const url = parseClientAddress(each);
-    if (url === undefined) throw usage(`expected ws://host:port, found ${each}`);
+    if (url === undefined) throw usage(`${source}: expected ws://host:port, found ${each}`);
     return url;
   });
 };
