@@ -1,8 +1,12 @@
 /** What the port asks of its node for WATCH, and when (RULES T13). Whole clusters are in sim/redis-watch-stories. */
 import * as assert from 'node:assert/strict';
+import { nodeDigest } from '../../src/adapters/node-digest.ts';
+import { parseGrant } from '../../src/core/access/access.ts';
 import { bytesOfString } from '../../src/core/base/ids.ts';
+import { withKnobs } from '../../src/core/base/knobs.ts';
 import { CHANGED } from '../../src/core/datatypes/commands/key-version.ts';
 import { OK } from '../../src/core/datatypes/results.ts';
+import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { suite } from '../suite.ts';
 import { portWith } from './mock-port.ts';
@@ -19,6 +23,32 @@ const watching = (options) => {
   made.asked.pop().answer(V1);
   assert.deepEqual(made.client.heard(), ['+OK']);
   return made;
+};
+
+/**
+ * Sends the steps of `script` on one connection, to a node whose keys never change, and returns the
+ * outcome of each EXEC. `a b > c d` watches `a` and then `b`, and writes `c` and `d` in a transaction.
+ */
+const outcomesOf = (script) => {
+  const { client, asked } = portWith();
+  /** Returns the requests that the command caused. */
+  const run = (command) => {
+    client.send(command);
+    for (const { answer, text } of asked)
+      answer(...(text.endsWith(': keyversion') ? [V1] : text.split(' ').slice(1).fill(OK)));
+    return asked.splice(0).map(({ text }) => text);
+  };
+  return script.split(' | ').flatMap((step) => {
+    if (!step.includes('>')) return (run(step), client.heard(), []);
+    const [watched, written] = step.split('>').map((keys) => keys.match(/\w+/g) ?? []);
+    for (const key of watched) run(`WATCH ${key}`);
+    assert.deepEqual(client.heard(), Array(watched.length).fill('+OK'), step);
+    for (const command of ['MULTI', ...written.map((key) => `SET ${key} v`)]) run(command);
+    const [requests, reply] = [run('EXEC'), client.heard().at(-1)];
+    if (Array.isArray(reply)) return `guards ${/(\w+).*: keyversion/.exec(requests[0])?.[1]}`;
+    assert.deepEqual(requests, [], step);
+    return reply === NIL_EXEC ? 'nil' : reply.slice(1);
+  });
 };
 
 watch('it runs after the earlier commands, and before the later ones', () => {
@@ -72,7 +102,7 @@ watch('a read of another version answers, and makes a pipelined EXEC nil', () =>
 
 watch('a failed WATCH makes EXEC nil, also after another WATCH', () => {
   const { client, asked } = portWith();
-  client.send('WATCH k', 'WATCH k', 'WATCH other', ...WRITE, ['WATCH', ''], ...WRITE);
+  client.send('WATCH other', 'WATCH other', 'WATCH k', ...WRITE, ['WATCH', ''], ...WRITE);
   asked[0].fail('TIMEOUT', 'refused');
   const nil = ['+OK', '+QUEUED', NIL_EXEC];
   assert.deepEqual(client.heard(), ['-REFUSED', '+OK', '+OK', ...nil, '-ERR', ...nil]);
@@ -86,11 +116,95 @@ watch('an old watch makes EXEC nil', () => {
   assert.deepEqual([client.heard().at(-1), asked.length], [NIL_EXEC, 0]);
 });
 
-watch('a second key is an error, and the first stays guarded', () => {
+watch('a later WATCH of several keys is an error, and the first key stays guarded', () => {
   const { client, texts } = watching();
-  client.send('WATCH k k', 'WATCH a', 'WATCH k a', 'SELECT 1', 'WATCH k', 'MULTI', 'EXEC');
-  assert.deepEqual(client.heard(), ['+OK', '-ERR', '-ERR', '+OK', '-ERR', '+OK']);
+  client.send('WATCH k k', 'WATCH k a', 'WATCH a b', 'MULTI', 'EXEC');
+  assert.deepEqual(client.heard(), ['+OK', '-ERR', '-ERR', '+OK']);
   assert.deepEqual(texts(), ['k: keyversion']);
+});
+
+const SCRIPTS = {
+  'after a forgotten WATCH, EXEC is nil, and its retry commits': {
+    'WATCH a | b > b | b > b': ['nil', 'guards b'],
+    'WATCH a | WATCH b | c > c d | c > c d': ['nil', 'guards c'],
+    'WATCH a | WATCH b | a > a | a > a': ['nil', 'guards a'],
+    'WATCH a | b > b | b > b | WATCH a | b > b': ['nil', 'guards b', 'nil'],
+    'WATCH a | SELECT 1 | a > a | a > a': ['nil', 'guards a'],
+    'WATCH a x | WATCH a | b > b | b > b': ['nil', 'guards b'],
+  },
+  'a transaction that names an earlier watched key, or not the last, is CROSSSLOT': {
+    'a b > a b | b > b': ['CROSSSLOT', 'guards b'],
+    'a b > a': ['CROSSSLOT'],
+    'a b > c': ['CROSSSLOT'],
+    'a b >': ['CROSSSLOT'],
+    'a b c > b c': ['CROSSSLOT'],
+    'a b a > b': ['CROSSSLOT'],
+    'a b a > c': ['CROSSSLOT'],
+    'WATCH a | WATCH b | SELECT 1 | > b': ['CROSSSLOT'],
+  },
+  'a retry that watches two keys again is CROSSSLOT': {
+    'a b > b | a b > b': ['nil', 'CROSSSLOT'],
+    'a b > b | a c > c': ['nil', 'CROSSSLOT'],
+    'a b > b | UNWATCH | MULTI | EXEC | a a b > b': ['nil', 'CROSSSLOT'],
+    'WATCH x | a b > b | a b > b | a b > b': ['nil', 'nil', 'CROSSSLOT'],
+  },
+  'only the first WATCH after a nil counts as its retry': {
+    'a b > b | a > a | a b > b': ['nil', 'guards a', 'nil'],
+    'a b > b | WATCH a | UNWATCH | a b > b': ['nil', 'nil'],
+    'a b > b | c a b > b': ['nil', 'nil'],
+    'a b > b | RESET | a b > b': ['nil', 'nil'],
+    'a b > a | a b > b': ['CROSSSLOT', 'nil'],
+  },
+  'a retry may forget its own WATCH, if its key was both the first and the last': {
+    'WATCH a | WATCH b | a > a | WATCH a | b > b | b > b': ['nil', 'nil', 'guards b'],
+  },
+  'UNWATCH and DISCARD forget all keys': {
+    'WATCH a | WATCH b | UNWATCH | a > a b': ['guards a'],
+    'WATCH a | WATCH b | MULTI | DISCARD | b > a b': ['guards b'],
+  },
+};
+
+for (const [name, scripts] of Object.entries(SCRIPTS)) {
+  watch(name, () => {
+    for (const [script, expected] of Object.entries(scripts))
+      assert.deepEqual(outcomesOf(script), expected, script);
+  });
+}
+
+watch('a connection remembers few keys, and commits nothing beyond them', () => {
+  const many = Array.from({ length: 100 }, (_, at) => `k${at}`).join(' ');
+  assert.deepEqual(outcomesOf(`${many} > k99 | k99 > k99`), ['nil', 'guards k99']);
+  assert.deepEqual(outcomesOf(`${many} > k98 k99 | ${many} > k98 k99`), ['nil', 'CROSSSLOT']);
+  withKnobs({ 'redis.watchLaterKeysMax': 0 }, () => {
+    assert.deepEqual(outcomesOf('a b c > b c | a b c > b c'), ['nil', 'CROSSSLOT']);
+    assert.deepEqual(outcomesOf('a b > a b | a b c > b'), ['CROSSSLOT', 'CROSSSLOT']);
+  });
+});
+
+watch('an EXEC after two keys runs no command without a key either', () => {
+  const { port, client, asked, texts } = watching();
+  client.send('WATCH a', 'MULTI', 'SET a 1', 'PUBLISH c m', 'SELECT 1', 'EXEC', 'GET a');
+  assert.deepEqual([client.heard().at(-1), texts()], [NIL_EXEC, ['a: get']]);
+  const { values } = port.metrics().find(({ name }) => name.includes('watch_conflicts'));
+  assert.deepEqual([values[0].value, asked.length], [1, 1]);
+});
+
+watch('an invalid second key is an error, and EXEC runs nothing', () => {
+  for (const name of ['', 'x'.repeat(1025)]) {
+    const { client, asked } = watching();
+    client.send(['WATCH', name], ...WRITE);
+    assert.deepEqual([client.heard(), asked], [['-ERR', '+OK', '+QUEUED', '-CROSSSLOT'], []]);
+  }
+});
+
+watch('a denied second key is an error, and EXEC runs nothing', () => {
+  const token = { name: 't', hash: tokenHash(nodeDigest, 't'), grants: [parseGrant('write:k')] };
+  const { client, asked } = portWith({ tokens: [token] });
+  client.send('AUTH t', 'WATCH k');
+  asked.pop().answer(V1);
+  client.send('WATCH secret', ...WRITE);
+  assert.deepEqual(client.heard(), ['+OK', '+OK', '-NOPERM', '+OK', '+QUEUED', '-CROSSSLOT']);
+  assert.deepEqual(asked, []);
 });
 
 watch('a WATCH of several keys guards the first, but no transaction that comes much later', () => {
@@ -137,6 +251,27 @@ watch('a stopping port waits for the transaction of a recent watch', () => {
   client.send(...WRITE, 'WATCH k');
   asked[0].answer(OK, OK);
   assert.deepEqual([client.heard().at(-1), client.state, asked.length], [['*', '+OK'], 'ended', 1]);
+});
+
+watch('a stopping port waits for the transaction of a WATCH that follows a forgotten one', () => {
+  for (const key of ['k', 'a']) {
+    const { port, client, time } = watching();
+    time.advance(10_000);
+    client.send(`WATCH ${key}`);
+    port.stop.beforeDrain(() => undefined);
+    time.advance(2000);
+    assert.equal(client.state, 'open', key);
+  }
+});
+
+watch('a client that forgets one WATCH after another holds up no stop for long', () => {
+  const { port, client, time } = watching();
+  port.stop.beforeDrain(() => undefined);
+  for (let sent = 0; sent < 70; sent++) {
+    time.advance(100);
+    client.send(`WATCH k${sent}`);
+  }
+  assert.equal(client.state, 'ended');
 });
 
 watch('an abandoned watch holds up no stop for long', () => {

@@ -79,6 +79,19 @@ for (const [kind, options] of Object.entries(KINDS)) {
     assert.deepEqual(execAfter(wait), COMMITTED);
   });
 
+  stories(`${kind} key: the retry after a forgotten WATCH is guarded by its own key`, () => {
+    const { world } = typed(options);
+    const [client, other] = [connect(world, 0), connect(world, 1)];
+    client.call('WATCH forgotten', 'GET forgotten');
+    assert.deepEqual([client.call('WATCH k', ...WRITE), other.call('GET k')], [NIL, 'nil']);
+    client.call('WATCH k');
+    other.call('SET k theirs');
+    assert.equal(client.call(...WRITE), NIL);
+    client.call('WATCH k');
+    other.call('SET forgotten 1');
+    assert.deepEqual(client.call(...WRITE), COMMITTED);
+  });
+
   stories(`${kind} key: of transactions that race, exactly one commits`, () => {
     const { world } = typed(options);
     const clients = [0, 0, 1, 1, 2, 2].map((at) => connect(world, at));

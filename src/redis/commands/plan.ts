@@ -140,6 +140,8 @@ export type RedisConnection = Connected & {
   transaction: Transaction | undefined;
   /** Set by WATCH, until the next transaction ends. */
   watch: Watch | undefined;
+  /** The first watched key of an EXEC that answered nil for its several keys, until the next WATCH. */
+  forgottenKey: Key | undefined;
   readonly subscriptions: Subscriptions;
   database: number;
   /** The database that the client last asked for, if there is no such database. */
@@ -152,6 +154,8 @@ export type RedisConnection = Connected & {
   };
   /** Whether nobody waits for a reply any more. */
   readonly isLost: boolean;
+  /** Whether it closes as soon as its input allows. */
+  readonly isClosing: boolean;
   /** Makes the connection as it was when it was accepted. */
   reset(): void;
   /** Closes it after the replies that are due. */

@@ -115,6 +115,8 @@ export class Transaction {
       throw new CommandError('EXECABORT Transaction discarded because of previous errors.');
     }
     const watch = this.#watch;
+    if (watch?.hasSeveralKeys === true)
+      return local(() => watch.refuse((key) => this.#commandCountOf(key) > 0));
     if (watch?.isBroken === true) return local(() => watch.conflict());
     const type = 'keys';
     const [parts, needs] = [[...this.#parts.values()], [...this.#needs]];
@@ -175,6 +177,12 @@ export class Transaction {
     return arrayOf(replies);
   }
 
+  /** The guard does not count. */
+  #commandCountOf(key: Key): number {
+    const count = this.#parts.get(key)?.commands.length ?? 0;
+    return key === this.#watch?.key ? count - 1 : count;
+  }
+
   /** Returns where the results of `commands` will be. */
   #append(key: Key, commands: readonly Command[]): { index: number; from: number; to: number } {
     const part = this.#parts.get(key) ?? { key, commands: [], index: this.#parts.size, bytes: 0 };
@@ -183,8 +191,7 @@ export class Transaction {
     const to = part.commands.push(...commands);
     part.bytes += bytesOf(commands);
     const bytesMax = this.#config.links.clientFrameBytesMax;
-    const count = key === this.#watch?.key ? to - 1 : to;
-    if (count <= this.#commandsMax && part.bytes <= bytesMax)
+    if (this.#commandCountOf(key) <= this.#commandsMax && part.bytes <= bytesMax)
       return { index: part.index, from, to };
     throw new CommandError(
       `${TOO_LARGE} the transaction exceeds the limit of ${this.#commandsMax} commands or ${bytesMax} bytes per key. Split it into smaller transactions.`,

@@ -22,8 +22,14 @@ import type { Plan, PortCommands, RedisConnection } from './plan.ts';
 
 const NO_FEATURE = `ERR unknown command 'WATCH'; it needs the cluster feature '${REDIS_WATCH}': see \`coterie features\``;
 const ONE_KEY = unsupported('a connection can watch only one key, so EXEC checks only the first');
+const SEVERAL_KEYS = unsupported(
+  'this connection watched several keys, so the transaction was not run. Watch only one key, and send UNWATCH if no transaction follows',
+  'CROSSSLOT',
+);
 const NULL_ARRAY = new RespLine('*-1');
 const RECENT_MS = knob('redis.watchRecentMs', 3000, [0, 100]);
+/** A key beyond these can only turn a CROSSSLOT into a nil, and neither runs anything. */
+const LATER_KEYS_MAX = knob('redis.watchLaterKeysMax', 16, [0, 1]);
 
 /** No later command is planned until WATCH is answered, so none meets a watch that is still reading. */
 export class Watch {
@@ -31,30 +37,41 @@ export class Watch {
   key: Key | undefined;
   /** A WATCH of several keys has answered an error, so its client may never send UNWATCH. */
   isTentative: boolean;
+  /** Whether it may be the retry of a transaction that watches several keys on purpose. */
+  isRetry = false;
   readonly #connection: RedisConnection;
   readonly #beganMs: number;
   /** It is undefined unless WATCH and every later read have found this version. */
   #version: string | undefined;
+  /** It is undefined until a WATCH names another key. `last` is undefined for an invalid key. */
+  #later: { readonly keys: Set<Key>; last: Key | undefined } | undefined;
+  /** The time of the latest WATCH that keeps the connection open. */
+  #renewedMs: number;
+  #mayRenew = true;
 
   constructor(connection: RedisConnection, isTentative: boolean) {
     this.isTentative = isTentative;
     this.#connection = connection;
-    this.#beganMs = connection.server.node.stalls.nowMs();
+    this.#beganMs = this.#renewedMs = connection.server.node.stalls.nowMs();
   }
 
   /** The second half of the retry horizon is left for the guard's way, and for clock skew. */
   get isBroken(): boolean {
     const { retryHorizonMs } = this.#connection.server.config.replica;
-    return this.#version === undefined || this.#ageMs >= retryHorizonMs / 2;
+    return this.#version === undefined || this.#nowMs - this.#beganMs >= retryHorizonMs / 2;
   }
 
   /** Whether its client can still be expected to send a transaction. */
   get isRecent(): boolean {
-    return this.#ageMs < RECENT_MS.value;
+    return this.#nowMs - this.#renewedMs < RECENT_MS.value;
   }
 
-  get #ageMs(): number {
-    return this.#connection.server.node.stalls.nowMs() - this.#beganMs;
+  get hasSeveralKeys(): boolean {
+    return this.#later !== undefined;
+  }
+
+  get #nowMs(): number {
+    return this.#connection.server.node.stalls.nowMs();
   }
 
   /** The first command of the transaction's operation on the key. */
@@ -65,6 +82,33 @@ export class Watch {
   /** Takes the result of WATCH's own read. */
   begin(result: Result): void {
     this.#version = versionIn(result);
+  }
+
+  /** Takes a later WATCH of one key, which is undefined if it is invalid. */
+  add(key: Key | undefined): void {
+    this.isTentative = false;
+    if (this.#mayRenew) this.#renewedMs = this.#nowMs;
+    // Otherwise a client that forgets every WATCH would keep its connection from closing.
+    this.#mayRenew = !this.#connection.isClosing;
+    if (key === this.key && this.#later === undefined) return;
+    const { keys } = (this.#later ??= { keys: new Set(), last: undefined });
+    this.#later.last = key;
+    if (key !== undefined && keys.size < LATER_KEYS_MAX.value) keys.add(key);
+  }
+
+  /**
+   * Returns the reply of an EXEC after several keys. Nil is for a client whose earlier keys seem
+   * forgotten, since its retry then has one key.
+   */
+  refuse(isInTransaction: (key: Key) => boolean): Result {
+    const { keys, last } = this.#later!;
+    const named = [this.key, ...keys, last].filter(
+      (key) => key !== undefined && isInTransaction(key),
+    );
+    const namesOnlyLast = named.length > 0 && named.every((key) => key === last);
+    if (!namesOnlyLast || this.isRetry) return errorOf(SEVERAL_KEYS);
+    if (this.key !== last) this.#connection.forgottenKey = this.key;
+    return this.conflict();
   }
 
   /** Makes each operation of `plan` on the watched key read its version too. */
@@ -113,12 +157,12 @@ function* watch(names: Args, connection: RedisConnection): Slices<Plan> {
   const isSameKey = databaseKey(database, first as Key) === earlier?.key;
   const replacesTentative = earlier?.isTentative === true && isOfOneKey && !isSameKey;
   if (earlier !== undefined && !replacesTentative) {
-    if (!isOfOneKey || !(isSameKey || earlier.isBroken)) return failing(ONE_KEY);
-    earlier.isTentative = false;
-    return local(() => OK);
+    return isOfOneKey ? watchLater(earlier, names[0]!, database) : failing(ONE_KEY);
   }
   // The watch stays broken if the key is invalid or denied, or if the read fails.
   const made = (connection.watch = new Watch(connection, !isOfOneKey));
+  made.isRetry = databaseKey(database, first as Key) === connection.forgottenKey;
+  connection.forgottenKey = undefined;
   const key = keyOf(names[0]!);
   made.key = databaseKey(database, key);
   const reply = (result: Result): Result => {
@@ -137,6 +181,17 @@ function* watch(names: Args, connection: RedisConnection): Slices<Plan> {
     reply: (results) => reply(results[0]![0]!),
   };
 }
+
+/** The key counts even if it is invalid or denied, since its client may ignore that error. */
+const watchLater = (earlier: Watch, name: Uint8Array, database: number): Plan => {
+  let key: Key | undefined;
+  try {
+    key = databaseKey(database, keyOf(name));
+    return { type: 'local', run: () => OK, needs: [{ type: 'role', role: 'read', key }] };
+  } finally {
+    earlier.add(key);
+  }
+};
 
 const unwatch = (connection: RedisConnection): Result => {
   connection.watch = undefined;
