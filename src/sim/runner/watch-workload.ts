@@ -1,7 +1,8 @@
 /**
  * Simulates Redis clients that race to replace one value, each with WATCH, a read and a transaction.
  * Every transaction writes a value of its own, to the watched key and to a second one. So two commits
- * that have read the same value show a lost update (RULES T13).
+ * that have read the same value show a lost update (RULES T13). As in a pool, some users of a
+ * connection leave their WATCH behind for the next.
  */
 import { byteString } from '../../core/base/ids.ts';
 import { isBytes } from '../../core/base/realms.ts';
@@ -29,7 +30,10 @@ type Commit = {
 
 const CLIENTS = 3;
 const IDLE_SHARE = 0.3;
+const FORGETFUL_SHARE = 0.15;
+const FORGOTTEN_MAX = 3;
 const PAUSE_MS_MAX = 2000;
+const SECOND = `${SIDE_PREFIX}unwatched`;
 const MOVES = /^(?:join|leave|remove|replace|set-n|weigh|site-add|site-leave|site-loss)$/;
 const INVARIANT = 'watched keys lose no update';
 
@@ -77,15 +81,26 @@ export class WatchWorkload {
       hosts.length > 0 && this.#random.fraction() < 0.5 ? [pick(this.#random, hosts)] : hosts;
     for (const client of this.#clients) {
       const dialogue = used.length > 0 ? client.begin(pick(this.#random, used)) : undefined;
-      if (dialogue !== undefined) this.#replace(dialogue);
+      if (dialogue === undefined) continue;
+      if (this.#random.fraction() < FORGETFUL_SHARE) this.#forget(dialogue);
+      else this.#replace(dialogue);
     }
     world.clock.schedule(() => this.#keepRacing(), this.#random.fraction() * PAUSE_MS_MAX);
+  }
+
+  /** A key that nobody writes would let every transaction commit, if it became the guarded one. */
+  #forget(dialogue: Dialogue): void {
+    const names = [this.#name, SECOND, `${SIDE_PREFIX}unwritten`, `${SIDE_PREFIX}unwritten-too`];
+    const length = 1 + Math.floor(this.#random.fraction() * FORGOTTEN_MAX);
+    const commands = Array.from({ length }, () => `watch ${pick(this.#random, names)}`);
+    this.#dependencies.count('watch forgotten');
+    dialogue.send(commands, dialogue.end);
   }
 
   /** Like some real clients, this one ignores the reply to WATCH. */
   #replace(dialogue: Dialogue): void {
     const { world, count, judge } = this.#dependencies;
-    const [name, second] = [this.#name, `${SIDE_PREFIX}unwatched`];
+    const [name, second] = [this.#name, SECOND];
     dialogue.send([`watch ${name}`, `mget ${name} ${second}`], (values) => {
       if (!isList(values)) return dialogue.send(['unwatch'], dialogue.end);
       const [read = '', other = ''] = values.items.map((it) => (isBytes(it) ? byteString(it) : ''));
@@ -136,8 +151,9 @@ export class WatchWorkload {
   }
 }
 
-const outcomeOf = (exec: Result): 'applied' | 'nil' | 'refused' | 'unknown' => {
+const outcomeOf = (exec: Result): 'applied' | 'nil' | 'crossslot' | 'refused' | 'unknown' => {
   if (exec === null) return 'nil';
   if (!isError(exec)) return 'applied';
+  if (exec.text.startsWith('CROSSSLOT')) return 'crossslot';
   return exec.text.startsWith('REFUSED') ? 'refused' : 'unknown';
 };
