@@ -1,9 +1,12 @@
 /** Runs the functions of the recipes from six clients at once, and through the faults they name. */
 import * as assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { transformSync } from 'esbuild';
 import { linkCoterie } from '../doc-programs.ts';
 import { eventually } from '../eventually.ts';
@@ -136,18 +139,19 @@ const codeOf = (title) => /```[jt]s\n(.*?)```/s.exec(SECTIONS.get(title))?.[1];
  * Writes a module that exports what a recipe declares before its first call, with a client of the
  * node `at`, and returns its URL. doc-programs.test.ts checks the types that are stripped here.
  */
-const moduleOf = (title, at) => {
+const moduleOf = (title, at, { attemptMs = 60_000 } = {}) => {
   const [declared] = codeOf(title).split(/^(?:await |console\.|let |const \w+ = await )/m);
   const options = JSON.stringify({ timeoutMs: 30_000, addresses: at < 3 ? 'given' : 'learnt' });
-  const file = join(cluster.dir, `${title} ${at}.mjs`);
+  const file = join(cluster.dir, `${title} ${at} ${attemptMs}.mjs`);
   const source = declared
+    .replace('ATTEMPT_MS = 60_000', `ATTEMPT_MS = ${attemptMs}`)
     .replaceAll(/^(?=const |(?:async )?function)/gm, 'export ')
     .replaceAll(/'ws:.*?'/g, `'${cluster.urls[at % 3]}', ${options}`);
   writeFileSync(file, transformSync(source, { loader: 'ts' }).code);
   return pathToFileURL(file).href;
 };
 
-/** The first has its test below, and the second in interop/doc-programs.test.ts. */
+/** The first has its tests below, and the second in interop/doc-programs.test.ts. */
 const TESTED_APART = ['Background jobs', 'Sessions in Hono'];
 
 for (const title of SECTIONS.keys()) {
@@ -163,6 +167,86 @@ for (const title of SECTIONS.keys()) {
     }
   });
 }
+
+/** Runs `test` beside a worker of this process, and then empties the queue. */
+const withWorker = async (at, attemptMs, handle, test) => {
+  const { db, jobs, add, work } = await import(moduleOf('Background jobs', at, { attemptMs }));
+  const shutdown = new AbortController();
+  let hasStopped = false;
+  void work(handle, shutdown.signal).then(() => (hasStopped = true));
+  const stop = () => {
+    shutdown.abort();
+    return eventually('the worker stops', () => hasStopped);
+  };
+  const queued = async () => {
+    const rows = [];
+    for await (const { value } of jobs.range('jobs')) rows.push(`${value.to} ${value.attempt}`);
+    return rows;
+  };
+  try {
+    await test({ add, stop, queued });
+    await stop();
+  } finally {
+    shutdown.abort();
+    await db.deleteRange('jobs');
+    await db.close();
+  }
+};
+
+const never = () => new Promise(() => {});
+
+recipes('Background jobs: a handler that hangs is aborted and retried, and others run', () => {
+  setFlagsFromString('--expose-gc');
+  const collectGarbage = runInNewContext('gc');
+  const events = [];
+  const handle = async ({ to, attempt }, signal) => {
+    events.push(`${to} ${attempt}`);
+    if (to === 'next' || attempt > 1) return;
+    signal.addEventListener('abort', () => events.push(`${to} aborted`));
+    // A handler that returns when its signal aborts has not done its job either.
+    await (to === 'deaf' ? never() : once(signal, 'abort'));
+  };
+  return withWorker(0, 1000, handle, async ({ add, queued }) => {
+    await Promise.all([add('deaf'), add('polite')]);
+    await eventually('a job starts', () => events.length > 0);
+    collectGarbage();
+    await add('next');
+    await eventually(
+      () => `the queue is drained after ${events}`,
+      async () => events.length >= 7 && (await queued()).length === 0,
+    );
+    const ofHung = ['deaf', 'polite'].flatMap((to) => [`${to} 1`, `${to} 2`, `${to} aborted`]);
+    assert.deepEqual(new Set(events), new Set([...ofHung, 'next 1']));
+  });
+});
+
+recipes('Background jobs: a shutdown leaves a job that hangs to the next worker', () => {
+  let stopped;
+  let stopWorker;
+  const handle = () => ((stopped = stopWorker()), never());
+  return withWorker(1, 1000, handle, async ({ add, stop, queued }) => {
+    stopWorker = stop;
+    await add('deaf');
+    await eventually('the job starts', () => stopped !== undefined);
+    await stopped;
+    assert.deepEqual(await queued(), ['deaf 2']);
+  });
+});
+
+recipes('Background jobs: a shutdown waits for a running attempt', () => {
+  let running;
+  const handle = (_, signal) => new Promise((finish) => (running = { signal, finish }));
+  return withWorker(2, 60_000, handle, async ({ add, stop, queued }) => {
+    await add('slow');
+    await eventually('the job starts', () => running !== undefined);
+    const stopped = stop();
+    assert.deepEqual(await Promise.race([stopped, queued()]), ['slow 1']);
+    assert.equal(running.signal.aborted, false);
+    running.finish();
+    await stopped;
+    assert.deepEqual(await queued(), []);
+  });
+});
 
 /** Starts a process that adds each attempt to `attempts`. With `hangs`, no attempt ever ends. */
 const startWorker = (at, attempts, { hangs = false } = {}) => {
