@@ -161,7 +161,7 @@ export class RedisPort {
       ),
       total(
         'coterie_redis_watch_conflicts_total',
-        'Transactions whose EXEC answered nil, because the watched key had changed or WATCH had failed.',
+        'Transactions whose EXEC answered nil, because the watched key had changed, or a WATCH had failed or been forgotten.',
         this.#statistics.watchConflicts,
       ),
       total(

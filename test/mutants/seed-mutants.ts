@@ -1060,6 +1060,13 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     options: CALM,
     needs: (it) => it.transactions !== undefined,
   },
+  {
+    name: 'a transaction that is guarded by a forgotten key (T13)',
+    changes: [['src/redis/commands/transaction', 'watch?.hasSeveralKeys === true', 'false']],
+    invariant: 'watched keys lose no update',
+    options: CALM,
+    needs: (it) => it.transactions !== undefined,
+  },
 ];
 
 const STRONG_KEYS: readonly SeedMutant[] = [

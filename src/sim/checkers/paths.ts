@@ -77,6 +77,8 @@ export const PATHS = [
   'transaction applied',
   'watched transaction applied',
   'watched transaction nil',
+  'watched transaction crossslot',
+  'watch forgotten',
   'large reply refused',
   'keys taken back',
   'actors resumed',
