@@ -102,7 +102,7 @@ watch('a read of another version answers, and makes a pipelined EXEC nil', () =>
 
 watch('a failed WATCH makes EXEC nil, also after another WATCH', () => {
   const { client, asked } = portWith();
-  client.send('WATCH other', 'WATCH other', 'WATCH k', ...WRITE, ['WATCH', ''], ...WRITE);
+  client.send('WATCH k', 'WATCH k', 'WATCH other', ...WRITE, ['WATCH', ''], ...WRITE);
   asked[0].fail('TIMEOUT', 'refused');
   const nil = ['+OK', '+QUEUED', NIL_EXEC];
   assert.deepEqual(client.heard(), ['-REFUSED', '+OK', '+OK', ...nil, '-ERR', ...nil]);

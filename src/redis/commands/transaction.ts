@@ -115,9 +115,9 @@ export class Transaction {
       throw new CommandError('EXECABORT Transaction discarded because of previous errors.');
     }
     const watch = this.#watch;
+    if (watch?.isBroken === true) return local(() => watch.conflict());
     if (watch?.hasSeveralKeys === true)
       return local(() => watch.refuse((key) => this.#commandCountOf(key) > 0));
-    if (watch?.isBroken === true) return local(() => watch.conflict());
     const type = 'keys';
     const [parts, needs] = [[...this.#parts.values()], [...this.#needs]];
     const finish = this.#ordered.length === 0 ? undefined : () => this.#runOrdered();
