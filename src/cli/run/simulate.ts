@@ -129,7 +129,7 @@ export const addSimulateCommand = (program: Command): void => {
     )
     .option('--operations <count>', 'number of operations per run', integer)
     .option('--faults <mix>', 'all, none, or a comma-separated list of fault kinds', 'all')
-    .option('--sites', 'use multiple sites in every run (default: one run in five)')
+    .option('--sites', 'use multiple sites in every run (default: one run in four)')
     .option('--no-sites', 'use a single site in every run')
     .option('--strong', 'use strong keys in every run (default: one run in five)')
     .option('--no-strong', 'never use strong keys')

@@ -13,7 +13,7 @@ const SIGNS: Readonly<Partial<Record<Path, Mechanism>>> = {
   'strong read': 'strong keys',
   'strong write': 'strong keys',
   'strong increment': 'strong keys',
-  'strong rows copied': 'reconfiguration',
+  'page of strong rows': 'reconfiguration',
   'cached key evicted': 'eviction',
   'write relayed': 'replication between sites',
   'caught up with another site': 'replication between sites',
@@ -27,6 +27,7 @@ const SIGNS: Readonly<Partial<Record<Path, Mechanism>>> = {
 const AFTERMATH_MS = 1000;
 /** A fault that strikes this soon after a sign interrupts that work, which may give no further sign. */
 const WORK_MS = 5;
+const RETRY_MS = 100;
 
 export class Pairs {
   readonly found = new Map<Mechanism, Set<FaultName>>();
@@ -34,7 +35,7 @@ export class Pairs {
   readonly #activeUntilMs = new Map<FaultName, number>();
   readonly #workedAtMs = new Map<Mechanism, number>();
   #awaited: readonly { readonly mechanism: Mechanism; readonly task: () => void }[] = [];
-  #striking: FaultName | undefined;
+  #striking: { readonly kind: FaultName; hasActed: boolean } | undefined;
 
   constructor(world: World, paths: Paths) {
     this.#world = world;
@@ -47,27 +48,32 @@ export class Pairs {
     };
   }
 
-  /** Runs `strike`, and notes for how long it is active. */
-  strike(kind: FaultName, strike: () => void): void {
-    this.#striking = kind;
+  /** Runs `strike`, notes for how long it is active, and returns whether it changed anything. */
+  strike(kind: FaultName, strike: () => void): boolean {
+    const striking = (this.#striking = { kind, hasActed: false });
     strike();
     this.#striking = undefined;
+    return striking.hasActed;
   }
 
-  /** Calls `task` just after the next sign of `mechanism`. */
-  whenAtWork(mechanism: Mechanism, task: () => void): void {
+  /** Calls `hit` just after a sign of `mechanism`, and after later signs until it returns true. */
+  whenAtWork(mechanism: Mechanism, hit: () => boolean): void {
+    const task = (): void => {
+      if (!hit()) this.#world.clock.schedule(() => this.whenAtWork(mechanism, hit), RETRY_MS);
+    };
     this.#awaited = [...this.#awaited, { mechanism, task }];
   }
 
   /** Call it when the faults end. */
   end(): void {
     this.#activeUntilMs.clear();
-    this.#awaited = [];
   }
 
   #hear(event: SimEvent): void {
-    const kind = this.#striking;
-    if (kind === undefined || (event.type !== 'said' && event.type !== 'lasts')) return;
+    const striking = this.#striking;
+    if (striking === undefined || (event.type !== 'said' && event.type !== 'lasts')) return;
+    const { kind } = striking;
+    striking.hasActed = true;
     const { nowMs } = this.#world.clock;
     const untilMs = nowMs + Math.max(AFTERMATH_MS, event.type === 'lasts' ? event.ms : 0);
     this.#activeUntilMs.set(kind, Math.max(untilMs, this.#activeUntilMs.get(kind) ?? 0));

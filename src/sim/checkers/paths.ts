@@ -89,6 +89,7 @@ export const PATHS = [
   'strong unknown',
   'strong refused',
   'proposer preempted',
+  'page of strong rows',
   'strong rows copied',
   'strong row reaped',
   'prefix made strong',
@@ -229,9 +230,9 @@ export class Paths {
         if (message.objection === 'preempted') this.add('proposer preempted');
         return;
       case 'strong.called':
-        if (message.answer.type === 'page')
-          this.add('strong rows copied', message.answer.rows.length);
-        return;
+        if (message.answer.type !== 'page') return;
+        this.add('page of strong rows');
+        return this.add('strong rows copied', message.answer.rows.length);
       case 'strong.reap':
         return this.add('strong row reaped');
       case 'refused':

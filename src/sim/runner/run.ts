@@ -147,10 +147,10 @@ const run = (options: RunOptions): RunResult => {
     pubsub.start();
     for (const strike of scenario.strikes) {
       const { kind, atMs, aimedAt } = strike;
-      const hit = (): void => {
-        if (phase !== 'faults') return;
+      const hit = (): boolean => {
+        if (phase !== 'faults') return true;
         paths.add(kind);
-        pairs.strike(kind, () => FAULTS[kind].strike(world, strike));
+        return pairs.strike(kind, () => FAULTS[kind].strike(world, strike));
       };
       world.clock.schedule(aimedAt ? () => pairs.whenAtWork(aimedAt, hit) : hit, atMs);
     }

@@ -117,7 +117,7 @@ export type ScenarioOptions = {
   /** Nodes that found the cluster, and its first N. */
   readonly nodes?: number | undefined;
   readonly n?: number | undefined;
-  /** Whether the cluster has several sites, or gains them. By default one seed in five does. */
+  /** Whether the cluster has several sites, or gains them. By default one seed in four does. */
   readonly sites?: boolean | undefined;
   /** Whether there are clients of strong keys. By default one seed in five has them. */
   readonly strong?: boolean | undefined;
@@ -186,9 +186,13 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     ttlMsMax: pick(random, [600, 2000, 6000]),
     paddingBytes: pick(random, [0, 0, 30, 400]),
   };
-  const hasSites =
-    options.sites ?? (isOpen(options) && randomStream(seed, 'sites').fraction() < 0.2);
   const strong = strongOf(seed, options);
+  const drawnSide = pick(random, ['rows', 'typed', 'typed'] as const);
+  const mayEvict = drawnSide === 'typed' && randomStream(seed, 'evicts').fraction() < 0.5;
+  // Few seeds have strong keys or a cache, and the faults of sites must meet both.
+  const sitesShare = strong || mayEvict ? 0.4 : 0.1;
+  const hasSites =
+    options.sites ?? (isOpen(options) && randomStream(seed, 'sites').fraction() < sitesShare);
   const isPlain = !hasSites && strong === undefined;
   const hintsOnly = drawn.hintsOnly && options.limits !== 'tiny' && isPlain;
   const forgets = !hintsOnly && randomStream(seed, 'forgets').fraction() < 0.4;
@@ -210,7 +214,6 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
       !(forgets && UNFORGETTING.has(kind)),
   );
   const holdsFeatures = isPlain && randomStream(seed, 'features').fraction() < 0.15;
-  const drawnSide = pick(random, ['rows', 'typed', 'typed'] as const);
   const side = strong ? 'strong' : holdsFeatures || options.baskets ? undefined : drawnSide;
   const isFew = side === 'strong' || (side === 'typed' && random.fraction() < 0.5);
   const operations = isFew ? OPERATIONS_BESIDE_OTHERS : OPERATIONS;
@@ -224,12 +227,11 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     : keysOf(options.keys ?? (hasScans ? drawn.keys + SCANNED_KEYS : drawn.keys));
   const spares = mayStrike(options, 'join') || mayStrike(options, 'replace') ? drawn.spares : 0;
   const layout = hasSites ? siteLayoutOf(seed, { founders, spares, n }) : undefined;
-  const evicts = side === 'typed' && !hintsOnly && randomStream(seed, 'evicts').fraction() < 0.5;
-  // These work only for moments, so a fault at a random time rarely meets them.
-  const brief: readonly Mechanism[] = [
-    'rebalancing',
+  const evicts = side === 'typed' && !hintsOnly && mayEvict;
+  const rare: readonly Mechanism[] = [
     ...(strong ? (['reconfiguration'] as const) : []),
     ...(evicts ? (['eviction'] as const) : []),
+    ...(hasSites ? (['replication between sites'] as const) : []),
   ];
   const strikes = strikesOf(seed, possible, options.baskets ? SPLITS : []);
   return {
@@ -262,7 +264,7 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     clientSkewMs: Array.from({ length: clients }, () =>
       calm ? 0 : Math.floor((random.fraction() - 0.5) * 2000),
     ),
-    strikes: withAimedStrikes(seed, strikes, brief).filter(
+    strikes: withAimedStrikes(seed, strikes, possible, rare).filter(
       ({ index }) => options.onlyStrikes?.includes(index) ?? true,
     ),
     hintsOnly,

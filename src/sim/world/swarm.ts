@@ -9,6 +9,7 @@ import { pick, randomStream } from '../runtime/random.ts';
 import type { FaultName } from './fault-names.ts';
 import { FAULTS } from './faults.ts';
 import type { Mechanism } from './mechanisms.ts';
+import { MOVES } from './moves.ts';
 import { SITE_FAULTS } from './sites.ts';
 import { STRONG_FAULTS } from './strong-faults.ts';
 
@@ -31,6 +32,8 @@ export const FAULTS_MS = 20_000;
 const FIRST_STRIKE_MS_MAX = 8000;
 /** Aimed strikes begin to wait within this time, and so in a random order. */
 const AIMED_FROM_MS_MAX = 2000;
+/** The chance that a kind that is off strikes at a rare mechanism. Many clusters allow no move. */
+const [AIMED_SHARE, AIMED_MOVES_SHARE] = [0.1, 0.2];
 /** About so many kinds of fault are on in a seed. */
 const KINDS_ON = [2, 3, 4, 4, 5, 6, 8, 12];
 
@@ -86,16 +89,24 @@ export const strikesOf = (
     .map((strike, index) => ({ index, ...strike }));
 };
 
-/** Adds one strike of each kind that is on, aimed at each of the `mechanisms`. */
+/**
+ * Adds strikes that wait for a mechanism, since one at a random time rarely meets it. Each kind that
+ * is on strikes once at rebalancing, and once at each `rare` mechanism. Few seeds have those, so a
+ * few other kinds strike at them too.
+ */
 export const withAimedStrikes = (
   seed: number,
   strikes: readonly Strike[],
-  mechanisms: readonly Mechanism[],
+  possible: readonly FaultName[],
+  rare: readonly Mechanism[],
 ): readonly Strike[] => {
-  const aimed = [...new Set(strikes.map(({ kind }) => kind))].flatMap((kind) =>
-    mechanisms.map((aimedAt) => {
+  const on = new Set(strikes.map(({ kind }) => kind));
+  const aimed = possible.flatMap((kind) =>
+    (['rebalancing', ...rare] as const).flatMap((aimedAt) => {
       const random = randomStream(seed, `fault ${kind} at ${aimedAt}`);
-      return { aimedAt, ...strikeAt(kind, random.fraction() * AIMED_FROM_MS_MAX, random) };
+      const share = kind in MOVES ? AIMED_MOVES_SHARE : AIMED_SHARE;
+      if (!on.has(kind) && !(rare.includes(aimedAt) && random.fraction() < share)) return [];
+      return [{ aimedAt, ...strikeAt(kind, random.fraction() * AIMED_FROM_MS_MAX, random) }];
     }),
   );
   return [...strikes, ...aimed.map((strike, at) => ({ index: strikes.length + at, ...strike }))];
