@@ -118,6 +118,24 @@ sessions('a touch beats neither a set nor a destroy by a clock that is behind', 
   assert.ok(siblings > 0, 'some touches were concurrent');
 });
 
+sessions('a touch undoes db.delete only if the clock of the deleter is behind', async () => {
+  for (const skewMs of [0, 2000, -2000]) {
+    await simulated(async (cluster) => {
+      const [server, deleter] = [serverOf(cluster, 0, 0, ALWAYS), serverOf(cluster, 1, skewMs)];
+      let undone = 0;
+      for (let lateMs = -4; lateMs <= 4; lateMs += 0.5) {
+        await server.set({ cookie });
+        await Promise.all([
+          cluster.after(-lateMs).then(() => server.touch({ cookie })),
+          cluster.after(lateMs).then(() => deleter.client.delete('session:a')),
+        ]);
+        if ((await server.get()) !== null) undone += 1;
+      }
+      assert.equal(undone > 0, skewMs < 0, `${undone} undone with a skew of ${skewMs} ms`);
+    });
+  }
+});
+
 sessions('a touch renews the cookie that is stored, and nothing else', () =>
   simulated(async (cluster) => {
     const { clock, get, set, touch, puts } = serverOf(cluster);
