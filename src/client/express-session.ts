@@ -32,7 +32,10 @@ export type SessionData = {
 export type SessionStoreOptions = {
   /** Prefix of each session's key; default `session:`. */
   readonly prefix?: string | undefined;
-  /** Lifetime of sessions whose cookie lasts until the browser is closed, ms; default one day. */
+  /**
+   * Lifetime of sessions whose cookie lasts until the browser is closed, ms. Default: one day, also
+   * for 0, null, NaN and negative numbers.
+   */
   readonly ttlMs?: number | undefined;
   /**
    * A touch is skipped if it would add less than this, ms, and less than a hundredth of the
@@ -104,16 +107,12 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
 
     constructor(
       client: Client,
-      {
-        prefix = 'session:',
-        ttlMs = DAY_MS,
-        touchAfterMs = TOUCH_AFTER_MS,
-      }: SessionStoreOptions = {},
+      { prefix = 'session:', ttlMs, touchAfterMs = TOUCH_AFTER_MS }: SessionStoreOptions = {},
     ) {
       super();
       this.#client = client;
       this.#prefix = prefix;
-      this.#ttlMs = ttlMs;
+      this.#ttlMs = !ttlMs || ttlMs <= 0 ? DAY_MS : ttlMs;
       this.#touchAfterMs = touchAfterMs;
     }
 

@@ -44,6 +44,23 @@ sessions('a cookie that lasts until the browser is closed gives the session a da
   }),
 );
 
+sessions('a ttlMs that is unset, zero or negative means a day, and any other is kept', () =>
+  simulated(async (cluster) => {
+    const lifeOf = async (ttlMs) => {
+      const { get, set, puts } = serverOf(cluster, 0, 0, { ttlMs });
+      await set({ cookie });
+      await cluster.after(10);
+      assert.deepEqual(await get(), { cookie }, `ttlMs: ${ttlMs}`);
+      return puts[0].ttlMs ?? puts[0].expiresAt;
+    };
+    for (const none of [0, null, undefined, NaN, -1, -Infinity, false, '', '0'])
+      assert.equal(await lifeOf(none), DAY_MS);
+    for (const ttlMs of [5000, 4999.5, '5000']) assert.equal(await lifeOf(ttlMs), 5000);
+    assert.equal(await lifeOf(Infinity), 'never');
+    await assert.rejects(lifeOf('30m'), { code: 'BAD_ARGUMENT', message: /ttlMs/ });
+  }),
+);
+
 sessions('a session that is read and set again ends when its cookie does', () =>
   simulated(async (cluster) => {
     const { clock, get, set, touch, puts } = serverOf(cluster);
