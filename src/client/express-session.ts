@@ -1,5 +1,5 @@
 /**
- * `coterie/express-session`: a session store for express-session.
+ * `coterie/express-session`: a session store for express-session and @fastify/session.
  *
  *   const CoterieStore = coterieStore(session);
  *   app.use(session({ store: new CoterieStore(connect('ws://127.0.0.1:7400')), … }));
@@ -12,22 +12,18 @@
 import { CoterieError } from '../core/base/errors.ts';
 import { isDate } from '../core/base/realms.ts';
 import type { Client } from './api/client.ts';
+import { INTERNALS } from './api/internals.ts';
 import type { Values } from './calls/values.ts';
-import { json } from './datatypes/codecs.ts';
 import { Newest } from './datatypes/newest.ts';
-import { CLOCK_SKEW_MS_MAX, orderedWritesOf, READ_NEWEST, lastWriteMs } from './ordered-writes.ts';
+import { orderedWritesOf, READ_NEWEST } from './ordered-writes.ts';
+import { logoutLeadMs, replacing } from './session-generations.ts';
+import { codec, keptTimes, sessionIn } from './stored-session.ts';
+import type { SessionData, Stored } from './stored-session.ts';
 import { textKeyBatches } from './text-keys.ts';
 
 /** The part of express-session used here. */
 export type SessionModule<S extends object = object> = { readonly Store: abstract new () => S };
-export type SessionData = {
-  /** Without a number in `maxAge` or a date in `expires`, it lasts until the browser is closed. */
-  readonly cookie: {
-    readonly maxAge?: number | false | null | undefined;
-    /** Text in a session that was read from the store, which has no `maxAge`. */
-    readonly expires?: Date | string | boolean | null | undefined;
-  };
-};
+export type { SessionData };
 
 export type SessionStoreOptions = {
   /** Prefix of each session's key; default `session:`. */
@@ -61,12 +57,22 @@ export type SessionListing = {
   clear(done?: (error?: unknown) => void): void;
 };
 
+/** What @fastify/session calls to save a session that it has read. */
+export type SessionCompareAndSet = {
+  /** Fails with the code ENOENT if the session is missing, or its generation is not `expected`. */
+  compareAndSet(
+    sid: string,
+    expected: string,
+    session: SessionData,
+    done?: (error?: unknown) => void,
+  ): void;
+};
+
 type StoreClass<S> = new (
   client: Client,
   options?: SessionStoreOptions,
-) => S & SessionStore & SessionListing;
+) => S & SessionStore & SessionListing & SessionCompareAndSet;
 
-type Stored = { readonly savedAtMs: number; readonly session: SessionData };
 /** What the last read of a session showed. It is empty until a read has found the session. */
 type LastRead = { cookie?: string | undefined; expiresAtMs?: number | undefined };
 
@@ -74,31 +80,23 @@ const DAY_MS = 86_400_000;
 const TOUCH_AFTER_MS = 60_000;
 /** The touch of a session that was forgotten during its request costs one more read. */
 const LAST_READS_MAX = 10_000;
-/** Touching a session keeps `savedAtMs`, so that it never wins over a save it has not seen. */
-const codec = json<Stored>();
 
 const withoutExpires = ({ cookie }: SessionData): string =>
   JSON.stringify(cookie, (name, value: unknown) => (name === 'expires' ? undefined : value));
 
-/** Returns undefined unless the value has the form that this store writes. */
-const sessionIn = (read: Values): SessionData | undefined => {
-  try {
-    const [stored] = read.decoded(codec);
-    return typeof stored?.savedAtMs === 'number' && stored.session?.cookie
-      ? stored.session
-      : undefined;
-  } catch {
-    // The key holds a collection, or bytes that are not JSON.
-    return undefined;
-  }
-};
+/** A request may go on changing its session while the key is read. */
+const copyOf = (session: SessionData): SessionData =>
+  JSON.parse(JSON.stringify(session)) as SessionData;
 
-/** The store class for your copy of express-session. It does not close `client`. */
+/**
+ * The store class for your copy of express-session, or for `{ Store: MemoryStore }` from
+ * @fastify/session. It does not close `client`.
+ */
 export const coterieStore = <S extends object>(module: SessionModule<S>): StoreClass<S> =>
   storeOn(module) as StoreClass<S>;
 
 const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
-  class CoterieStore extends Store implements SessionStore, SessionListing {
+  class CoterieStore extends Store implements SessionStore, SessionListing, SessionCompareAndSet {
     readonly #client: Client;
     readonly #prefix: string;
     readonly #ttlMs: number;
@@ -124,14 +122,22 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
     }
 
     set(sid: string, session: SessionData, done?: (error?: unknown) => void): void {
-      // A copy, since the request may go on changing its session while the key is read.
-      const copy = JSON.parse(JSON.stringify(session)) as SessionData;
+      const copy = copyOf(session);
       const valueAt = (savedAtMs: number) => codec.encode({ savedAtMs, session: copy });
       const write = { type: 'put', valueAt, ttlMs: this.#lifeMs(session) } as const;
       settled(
         this.#write(sid, (key) => orderedWritesOf(this.#client).write(key, write)),
         done,
       );
+    }
+
+    compareAndSet(
+      sid: string,
+      expected: string,
+      session: SessionData,
+      done?: (error?: unknown) => void,
+    ): void {
+      settled(this.#replace(sid, expected, session), done);
     }
 
     /** Extends the stored session after a request that changed nothing. */
@@ -186,15 +192,29 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
 
     #delete(sid: string): Promise<unknown> {
       return this.#write(sid, (key) =>
-        orderedWritesOf(this.#client).write(key, { type: 'delete' }),
+        orderedWritesOf(this.#client).write(key, { type: 'delete', leadMs: logoutLeadMs }),
       );
     }
 
-    #lifeMs({ cookie }: SessionData): number {
+    async #replace(sid: string, expected: string, session: SessionData): Promise<void> {
+      const client = this.#client;
+      const ttlMs = this.#leftMs(session) <= 0 ? 'ended' : this.#lifeMs(session);
+      const next = { sid, expected, session: copyOf(session), ttlMs } as const;
+      const write = replacing(client[INTERNALS], next);
+      if (await this.#write(sid, (key) => orderedWritesOf(client).write(key, write))) return;
+      const error = new Error('the session has ended, or another request has regenerated it');
+      throw Object.assign(error, { code: 'ENOENT' });
+    }
+
+    #lifeMs(session: SessionData): number {
+      return Math.max(1, Math.ceil(this.#leftMs(session)));
+    }
+
+    #leftMs({ cookie }: SessionData): number {
       const { maxAge, expires } = cookie;
       const endMs = isDate(expires) ? expires.getTime() : Date.parse(String(expires));
       const leftMs = typeof maxAge === 'number' ? maxAge : endMs - this.#client.nowMs();
-      return Math.max(1, Math.ceil(Number.isNaN(leftMs) ? this.#ttlMs : leftMs));
+      return Number.isNaN(leftMs) ? this.#ttlMs : leftMs;
     }
 
     async #read(
@@ -228,12 +248,9 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
       const { read, stored, last } = await this.#read(sid);
       // Another request may have renewed it since this one began.
       if (stored === undefined || this.#maySkipTouch(last, session)) return;
-      const nowMs = this.#client.nowMs();
-      // Every save or delete that has seen this session is dated after `lastWriteMs`.
-      const savedAtMs = Math.min(stored.savedAtMs, lastWriteMs(read, nowMs));
+      const { savedAtMs, writtenAtMs } = keptTimes(stored, read, this.#client.nowMs());
       // The cookie holds the end too, and a later request that saves the session uses it.
       const renewed = { savedAtMs, session: { ...stored.session, cookie: session.cookie } };
-      const writtenAtMs = Math.max(savedAtMs, nowMs - CLOCK_SKEW_MS_MAX);
       const options = { ifContext: true, context: read.context, ttlMs: this.#lifeMs(session) };
       try {
         await this.#write(sid, (key) =>

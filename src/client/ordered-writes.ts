@@ -6,7 +6,8 @@
  * The writes of one client to one key take effect in the order of the calls, because only one is in
  * flight at a time. Timestamps cannot order them, since the delete of a typed key (T6) and every
  * write of a strong key ignore timestamps. Writes that queue up meanwhile form batches. Only the
- * last write of a batch is sent, and the others share its outcome.
+ * last write of a batch is sent, and the others share its outcome. A conditional write takes its
+ * turn in the same queue.
  */
 import { peekContext } from '../core/record/context.ts';
 import type { CoterieError } from '../core/base/errors.ts';
@@ -32,17 +33,32 @@ export const READ_NEWEST = { lastWriteWins: true, degraded: false } as const;
  */
 export const CLOCK_SKEW_MS_MAX = 300_000;
 
-export type OrderedWrite =
+type PlainWrite =
   | {
       readonly type: 'put';
       /** Makes the value, given the write's timestamp. */
       readonly valueAt: (writtenAtMs: number) => ValueInput;
       readonly ttlMs: number | undefined;
     }
-  | { readonly type: 'delete' | 'delete-if-found' };
+  | {
+      readonly type: 'delete' | 'delete-if-found';
+      /** How much later than the writes in `read` the delete is dated at least, ms. */
+      readonly leadMs?: (read: Values) => number;
+    };
 
-type Waiting = {
-  readonly write: OrderedWrite;
+/** A write that does its own reading, and chooses its own timestamp. */
+export type ConditionalWrite = {
+  readonly type: 'conditional';
+  /** Consecutive writes with the same id form a batch. Without an id, a write is sent alone. */
+  readonly batchId: string | undefined;
+  /** Resolves to whether the condition held. */
+  readonly run: (key: Key, timed: Timed) => Promise<boolean>;
+};
+
+export type OrderedWrite = PlainWrite | ConditionalWrite;
+
+type Waiting<Write = OrderedWrite> = {
+  readonly write: Write;
   readonly timed: Timed;
   readonly resolve: (found: boolean) => void;
   readonly reject: (error: unknown) => void;
@@ -69,13 +85,51 @@ const isBadValue = (error: unknown): boolean => {
   return outcome === 'refused' && BAD_VALUE_CODES.includes(code!);
 };
 
+/** Returns the number of writes at the start of `queue` that satisfy `matches`. */
+const runLength = (
+  queue: readonly Waiting[],
+  matches: (write: OrderedWrite) => boolean,
+): number => {
+  const end = queue.findIndex(({ write }) => !matches(write));
+  return end < 0 ? queue.length : end;
+};
+
 /**
  * Removes the next batch from `queue`. It ends at the last delete, which a later put cannot stand in
  * for, since only a delete removes a counter or a collection.
  */
-const takeBatch = (queue: Waiting[]): Waiting[] => {
-  const lastDelete = queue.map(({ write }) => write.type !== 'put').lastIndexOf(true);
-  return queue.splice(0, lastDelete < 0 ? queue.length : lastDelete + 1);
+const takeBatch = (queue: Waiting[]): Waiting<PlainWrite>[] => {
+  const plain = queue.slice(
+    0,
+    runLength(queue, ({ type }) => type !== 'conditional'),
+  );
+  const lastDelete = plain.map(({ write }) => write.type !== 'put').lastIndexOf(true);
+  return queue.splice(0, lastDelete < 0 ? plain.length : lastDelete + 1) as Waiting<PlainWrite>[];
+};
+
+const takeConditional = (
+  queue: Waiting[],
+  { batchId }: ConditionalWrite,
+): Waiting<ConditionalWrite>[] => {
+  const isSame = (write: OrderedWrite): boolean =>
+    write.type === 'conditional' && write.batchId === batchId;
+  return queue.splice(
+    0,
+    batchId === undefined ? 1 : runLength(queue, isSame),
+  ) as Waiting<ConditionalWrite>[];
+};
+
+/** Runs the last write of `batch` whose value is accepted, and settles them all. */
+const runLast = async (key: Key, batch: Waiting<ConditionalWrite>[]): Promise<void> => {
+  while (batch.length > 0) {
+    const { write, timed } = batch.at(-1)!;
+    try {
+      const hasHeld = await write.run(key, timed);
+      for (const { resolve } of batch.splice(0)) resolve(hasHeld);
+    } catch (error) {
+      for (const { reject } of batch.splice(isBadValue(error) ? -1 : 0)) reject(error);
+    }
+  }
 };
 
 const byClient = new WeakMap<Client, OrderedWrites>();
@@ -101,12 +155,13 @@ export class OrderedWrites {
   }
 
   /**
-   * Reads and writes as one operation, and resolves to whether the key had a value. If the key
-   * cannot be read, the write is refused.
+   * Reads and writes as one operation, and resolves to whether the key had a value, or whether a
+   * conditional write's condition held. If the key cannot be read, the write is refused.
    */
   async write(text: string, write: OrderedWrite): Promise<boolean> {
     const key = keyOf(text);
-    return this.#executor.traced(write.type === 'put' ? 'put' : 'delete', key, () =>
+    const method = write.type === 'put' || write.type === 'conditional' ? 'put' : 'delete';
+    return this.#executor.traced(method, key, () =>
       this.#executor.whole({}, (timed: Timed) => {
         return new Promise<boolean>((resolve, reject) => {
           const queue = this.#queues.get(key) ?? [];
@@ -121,12 +176,19 @@ export class OrderedWrites {
     this.#queues.set(key, queue);
     let earliestMs = 0;
     while (queue.length > 0) {
+      const { write: first } = queue[0]!;
+      if (first.type === 'conditional') {
+        await runLast(key, takeConditional(queue, first));
+        continue;
+      }
       const batch = takeBatch(queue);
       try {
         const options = { ...batch.at(-1)!.timed, ...READ_NEWEST, typed: true };
         const read = await this.#reader.readFirst(key, options);
         // A read can miss the previous batch, for example with R = 1.
         earliestMs = Math.max(earliestMs, lastWriteMs(read, this.#writer.nowMs())) + 1;
+        const { write: last } = batch.at(-1)!;
+        if (last.type !== 'put') earliestMs += last.leadMs?.(read) ?? 0;
         await this.#writeLast(key, batch, read, earliestMs);
         let isFound = read.state === 'found';
         for (const { write, resolve } of batch) {
@@ -142,7 +204,12 @@ export class OrderedWrites {
   }
 
   /** Sends the last write of `batch` whose value is accepted. Rejects and removes those after it. */
-  async #writeLast(key: Key, batch: Waiting[], read: Values, earliestMs: number): Promise<void> {
+  async #writeLast(
+    key: Key,
+    batch: Waiting<PlainWrite>[],
+    read: Values,
+    earliestMs: number,
+  ): Promise<void> {
     const isStrong = read.version !== undefined;
     const isConditional = ({ write }: Waiting): boolean => write.type === 'delete-if-found';
     while (batch.length > 0) {

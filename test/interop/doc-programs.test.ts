@@ -15,6 +15,9 @@ import { suite } from '../suite.ts';
 const VERSIONS = {
   express: '4.22.1',
   'express-session': '1.18.2',
+  fastify: '5.12.10',
+  '@fastify/cookie': '11.1.6',
+  '@fastify/session': '11.2.2',
   hono: '4.13.23',
   '@hono/node-server': '2.1.11',
   keyv: '5.6.0',

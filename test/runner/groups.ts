@@ -24,6 +24,7 @@ const LONG: readonly string[] = [
   'client/api/pairs',
   'client/api/strong-keys',
   'client/ordered-writes',
+  'client/session-generations',
   'contract/lmdb-full-disk',
   'contributing',
   'core/datatypes/segments/segmented-map',

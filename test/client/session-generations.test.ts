@@ -1,0 +1,297 @@
+/** `compareAndSet`, called as @fastify/session calls it, on simulated nodes and clocks. */
+import * as assert from 'node:assert/strict';
+import { EventEmitter } from 'node:events';
+import { promisify } from 'node:util';
+import { coterieStore } from '../../src/client/express-session.ts';
+import { suite } from '../suite.ts';
+import { loseAnswer, simulated, simulatedStrong } from './simulated.ts';
+import type { Simulated } from './simulated.ts';
+
+const generations = suite('compare-and-set of sessions');
+const ORDINARY = 'session:';
+const STRONG = 's:';
+const PREFIXES = [ORDINARY, STRONG];
+
+const sessionOf = (generation: string, fields = {}) => ({
+  cookie: {},
+  __fastifySessionMetadata: { generation },
+  ...fields,
+});
+
+/** An application server that uses the node `at`. Each save resolves to `ok` or an error's code. */
+const serverOf = (cluster: Simulated, { at = 0, skewMs = 0, prefix = ORDINARY } = {}) => {
+  const connection = cluster.connect(at, skewMs);
+  const store = new (coterieStore({ Store: EventEmitter }))(connection.client, { prefix });
+  const call = (name: string, ...args) => promisify(store[name].bind(store))(...args);
+  const replace = (sid: string, expected: string, session: object): Promise<string> =>
+    call('compareAndSet', sid, expected, session).then(
+      () => 'ok',
+      (error) => error.code,
+    );
+  return {
+    ...connection,
+    call,
+    replace,
+    get: (sid: string) => call('get', sid),
+    create: (sid: string) => call('set', sid, sessionOf('g1')),
+    save: (sid: string, fields = {}) => replace(sid, 'g1', sessionOf('g1', fields)),
+    regenerate: (sid: string, to = 'g2') => replace(sid, 'g1', sessionOf(to)),
+    destroy: (sid: string) => call('destroy', sid),
+    expire: (sid: string) => replace(sid, 'g1', sessionOf('g1', { cookie: { maxAge: 0 } })),
+  };
+};
+
+/** Runs `before` ahead of each of the next `count` puts of `server`. */
+const beforePuts = ({ link }, count: number, before: () => Promise<unknown>): void => {
+  const { send } = link;
+  link.send = async (request, reply) => {
+    if (request.type === 'put' && count-- > 0) await before();
+    send(request, reply);
+  };
+};
+
+generations('only the expected generation is replaced, and any other gives ENOENT', () =>
+  simulatedStrong(async (cluster) => {
+    for (const prefix of PREFIXES) {
+      const server = serverOf(cluster, { prefix });
+      assert.equal(await server.save('a'), 'ENOENT');
+      await server.create('a');
+      assert.equal(await server.save('a', { user: 'ada' }), 'ok');
+      assert.equal((await server.get('a')).user, 'ada');
+      assert.equal(await server.regenerate('a'), 'ok');
+      for (const stale of ['save', 'regenerate', 'expire'])
+        assert.equal(await server[stale]('a'), 'ENOENT');
+      assert.deepEqual(await server.get('a'), sessionOf('g2'));
+      await server.destroy('a');
+      assert.equal(await server.replace('a', 'g2', sessionOf('g2')), 'ENOENT');
+      assert.equal(await server.get('a'), null);
+
+      await server.call('set', 'express', { cookie: {} });
+      assert.equal(await server.save('express'), 'ENOENT');
+      assert.equal(await server.replace('express', 'express', sessionOf('express')), 'ok');
+    }
+  }),
+);
+
+generations('a save sets the TTL from its cookie, also of an old session', () =>
+  simulated(async (cluster) => {
+    const { clock, save, get, puts } = serverOf(cluster);
+    await serverOf(cluster, { skewMs: -600_000 }).create('a');
+    await save('a', { cookie: { maxAge: 2000 } });
+    assert.ok(Math.abs(clock.wallMs() - puts[0].writtenAt - 300_000) < 100);
+    await cluster.after(1900);
+    assert.ok(await get('a'));
+    await cluster.after(200);
+    assert.equal(await save('a'), 'ENOENT');
+  }),
+);
+
+generations('a refused put is tried again after a read, until one deadline', () =>
+  simulatedStrong(async (cluster) => {
+    for (const prefix of PREFIXES) {
+      const [one, other] = [0, 1].map((at) => serverOf(cluster, { at, prefix }));
+      await one.create('a');
+      beforePuts(one, 12, () => other.save('a', { by: 'other' }));
+      assert.equal(await one.save('a', { by: 'one' }), 'ok');
+      assert.equal((await other.get('a')).by, 'one');
+
+      beforePuts(one, Infinity, () => other.save('a'));
+      const startMs = one.clock.monotonicMs();
+      assert.match(await one.save('a'), /CONDITION_NOT_MET|TIMEOUT/);
+      assert.ok(Math.abs(one.clock.monotonicMs() - startMs - 5000) < 500);
+    }
+  }),
+);
+
+generations('a logout or regeneration between the read and the put gives ENOENT', () =>
+  simulatedStrong(async (cluster) => {
+    for (const prefix of PREFIXES) {
+      for (const change of ['destroy', 'expire', 'regenerate']) {
+        const [one, other] = [0, 1].map((at) => serverOf(cluster, { at, prefix }));
+        await one.create(change);
+        beforePuts(one, 1, () => other[change](change).then(() => cluster.after(50)));
+        assert.equal(await one.save(change), 'ENOENT', `${prefix}${change}`);
+        assert.deepEqual(await one.get(change), change === 'regenerate' ? sessionOf('g2') : null);
+      }
+    }
+  }),
+);
+
+generations('an unavailable or unreadable session is an error, but not ENOENT', () =>
+  simulated(async (cluster) => {
+    const server = serverOf(cluster);
+    await server.client.put('session:text', 'no JSON');
+    assert.equal(await server.save('text'), 'BAD_ARGUMENT');
+    const cutOff = serverOf(cluster, { at: await cluster.leaveOneOwner('session:a') });
+    assert.equal(await cutOff.save('a'), 'QUORUM_NOT_MET');
+  }, 5),
+);
+
+generations('a regeneration succeeds if its answer is lost and its retry is refused', () =>
+  simulated(async (cluster) => {
+    const [one, other] = [0, 1].map((at) => serverOf(cluster, { at }));
+    await one.create('a');
+    const { send } = one.link;
+    // A record remembers only so many put ids.
+    one.link.send = async (request, reply) => {
+      for (let count = 0; request.attempt > 1 && count < 40; count++)
+        await other.replace('a', 'g2', sessionOf('g2', { count }));
+      send(request, reply);
+    };
+    loseAnswer(one.link, 'put');
+    assert.equal(await one.regenerate('a'), 'ok');
+    assert.equal((await one.get('a')).count, 39);
+  }),
+);
+
+const RACES = [
+  ['destroy', 'save'],
+  ['expire', 'save'],
+  ['regenerate', 'save'],
+  ['destroy', 'regenerate'],
+  ['expire', 'regenerate'],
+];
+const CONDITIONS = [
+  { skewMs: 0 },
+  { skewMs: 2000 },
+  { skewMs: -2000 },
+  { skewMs: 2000, ageMs: 600_000 },
+  { skewMs: 2000, isPaused: true },
+  { skewMs: 2000, prefix: STRONG },
+];
+
+for (const [winner, loser] of RACES) {
+  generations(`${loser} never undoes a concurrent ${winner}`, async () => {
+    for (const condition of CONDITIONS) {
+      const { skewMs, ageMs = 0, isPaused = false, prefix = ORDINARY } = condition;
+      await simulatedStrong(async (cluster) => {
+        const losing = serverOf(cluster, { at: 0, skewMs, prefix });
+        const winning = serverOf(cluster, { at: 1, skewMs: -skewMs, prefix });
+        const creator = ageMs === 0 ? losing : serverOf(cluster, { skewMs: -ageMs });
+        const race = async (lateMs: number): Promise<boolean> => {
+          const sid = `late ${lateMs}`;
+          await creator.create(sid);
+          const [lost, won] = await Promise.all([
+            cluster.after(-lateMs).then(() => losing[loser](sid)),
+            cluster.after(lateMs).then(() => winning[winner](sid)),
+            isPaused && cluster.after(2).then(() => cluster.world.hosts[0].clock.pause(150)),
+          ]);
+          // An expiry is conditional too, so a regeneration that came first stands.
+          const isRegenerated = winner === 'regenerate' || won === 'ENOENT';
+          const where = JSON.stringify({ ...condition, lateMs, lost, won });
+          assert.deepEqual(await losing.get(sid), isRegenerated ? sessionOf('g2') : null, where);
+          return lost === 'ok' && won !== 'ENOENT';
+        };
+        let bothApplied = 0;
+        for (let lateMs = -3; lateMs <= 3; lateMs += 0.5) bothApplied += Number(await race(lateMs));
+        assert.ok(bothApplied > 0 || prefix === STRONG, 'some races were close');
+      });
+    }
+  });
+}
+
+generations('of two simultaneous regenerations of a strong key, exactly one succeeds', () =>
+  simulatedStrong(async (cluster) => {
+    const servers = [0, 1].map((at) => serverOf(cluster, { at, prefix: STRONG }));
+    for (let round = 0; round < 10; round++) {
+      const sid = `a${round}`;
+      await servers[0].create(sid);
+      const codes = await Promise.all(servers.map((it, at) => it.regenerate(sid, `by ${at}`)));
+      assert.deepEqual(codes.toSorted(), ['ENOENT', 'ok']);
+      assert.deepEqual(await servers[0].get(sid), sessionOf(`by ${codes.indexOf('ok')}`));
+    }
+  }),
+);
+
+generations('changes in turn all take effect, on one server or two with different clocks', () =>
+  simulatedStrong(async (cluster) => {
+    for (const prefix of PREFIXES) {
+      const servers = [2000, -2000].map((skewMs, at) => serverOf(cluster, { at, skewMs, prefix }));
+      await servers[0].create('a');
+      for (let count = 0; count < 40; count++) {
+        const { get, save } = servers[(count >> 1) % 2];
+        assert.equal((await get('a')).count ?? 0, count);
+        assert.equal(await save('a', { count: count + 1 }), 'ok');
+      }
+    }
+  }),
+);
+
+for (const isRetried of [false, true]) {
+  const kind = isRetried ? 'retried' : 'failed';
+  generations(`a ${kind} save that an isolated node kept does not hide later saves`, () =>
+    simulated(async (cluster) => {
+      const { world, after } = cluster;
+      const one = serverOf(cluster, { skewMs: isRetried ? 2000 : 0 });
+      const other = serverOf(cluster, { at: 1, skewMs: isRetried ? -2000 : 0 });
+      const sids = Array.from({ length: 30 }, (_, index) => `a${index}`);
+      await Promise.all(sids.map(other.create));
+      const { send } = one.link;
+      const lost = { type: 'failed', code: 'TIMEOUT', message: 'lost', details: {} };
+      one.link.send = (request, reply) => {
+        if (!isRetried) return send(request, reply);
+        if (request.type !== 'put' || request.attempt > 1) return other.link.send(request, reply);
+        send(request, () => undefined);
+        after(100).then(() => reply(lost));
+      };
+      const first = sids.map((sid, at) => after(at / 20).then(() => one.save(sid, { count: 0 })));
+      await after(4);
+      const mend = world.cutOff([world.hosts[0]]);
+      await Promise.all(first);
+      // A record recognizes a retried put until 32 others have followed it.
+      const saves = isRetried ? 40 : 1;
+      for (let count = 1; count <= saves; count++)
+        await Promise.all(sids.map((sid) => other.save(sid, { count })));
+      mend();
+      await after(3000);
+      let returned = 0;
+      for (const sid of sids) {
+        returned += (await other.client.get(ORDINARY + sid, { r: 3 })).values.length - 1;
+        assert.equal((await other.get(sid)).count, saves);
+      }
+      assert.ok(returned >= 5, `${returned} saves came back as siblings`);
+    }),
+  );
+}
+
+generations('the calls of one store take effect in order, and queued saves share a put', () =>
+  simulatedStrong(async (cluster) => {
+    for (const prefix of PREFIXES) {
+      const { create, save, regenerate, replace, destroy, get, puts } = serverOf(cluster, {
+        prefix,
+      });
+      const saves = () => Array.from({ length: 200 }, (_, count) => save('a', { count }));
+      const [, ...codes] = await Promise.all([
+        create('a'),
+        ...saves(),
+        save('a', { large: 'x'.repeat(1_500_000) }),
+      ]);
+      assert.deepEqual(codes, [...Array(200).fill('ok'), 'VALUE_TOO_LARGE']);
+      assert.equal((await get('a')).count, 199);
+      assert.ok(puts.length <= 3, `${puts.length} puts`);
+
+      const mixed = await Promise.all([
+        save('a'),
+        save('a'),
+        regenerate('a'),
+        regenerate('a', 'g3'),
+        save('a'),
+        replace('a', 'g2', sessionOf('g2')),
+        destroy('a'),
+        replace('a', 'g2', sessionOf('g2')),
+      ]);
+      assert.deepEqual(mixed, ['ok', 'ok', 'ok', 'ENOENT', 'ENOENT', 'ok', undefined, 'ENOENT']);
+    }
+  }),
+);
+
+generations('the logout of a session of express-session is not dated ahead', () =>
+  simulated(async (cluster) => {
+    const { call, destroy, clock, puts } = serverOf(cluster);
+    await call('set', 'a', { cookie: {} });
+    await destroy('a');
+    assert.ok(puts[1].writtenAt <= clock.wallMs());
+  }),
+);
+
+generations.run();
