@@ -66,6 +66,28 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/features/operations/client-stamps', '{ stamp, ...request }', 'request']],
     story: ['test/sim/set-stories', 'the repeat does not undo a later delete'],
   },
+  // Seeds have no session store.
+  {
+    name: 'a save of a session that is dated now',
+    changes: [
+      [
+        'src/client/session-generations',
+        'CLOCK_SKEW_MS_MAX / 2) : writtenAtMs',
+        'CLOCK_SKEW_MS_MAX / 2) : nowMs',
+      ],
+    ],
+    story: ['test/client/session-generations', 'save never undoes a concurrent destroy'],
+  },
+  {
+    name: 'a logout by maxAge that writes an expired value',
+    changes: [['src/client/express-session', 'this.#leftMs(session) <= 0', 'false']],
+    story: ['test/client/session-generations', 'between the read and the put'],
+  },
+  {
+    name: 'saves of one timestamp in a random order',
+    changes: [['src/client/session-generations', 'if (rank !== undefined)', 'if (false)']],
+    story: ['test/client/session-generations', 'failed save that an isolated'],
+  },
   // A needless repair is harmless.
   {
     name: 'no second comparison in anti-entropy',
