@@ -34,6 +34,7 @@ const FIRST_STRIKE_MS_MAX = 8000;
 const AIMED_FROM_MS_MAX = 2000;
 /** The chance that a kind that is off strikes at a rare mechanism. Many clusters allow no move. */
 const [AIMED_SHARE, AIMED_MOVES_SHARE] = [0.1, 0.2];
+const SITE_MOVES: readonly FaultName[] = ['site-add', 'site-leave', 'site-loss'];
 /** About so many kinds of fault are on in a seed. */
 const KINDS_ON = [2, 3, 4, 4, 5, 6, 8, 12];
 
@@ -92,7 +93,7 @@ export const strikesOf = (
 /**
  * Adds strikes that wait for a mechanism, since one at a random time rarely meets it. Each kind that
  * is on strikes once at rebalancing, and once at each `rare` mechanism. Few seeds have those, so a
- * few other kinds strike at them too.
+ * few other kinds strike at them too. `rare` lists replication between sites last.
  */
 export const withAimedStrikes = (
   seed: number,
@@ -104,12 +105,16 @@ export const withAimedStrikes = (
   const aimed = possible.flatMap((kind) =>
     (['rebalancing', ...rare] as const).flatMap((aimedAt) => {
       const random = randomStream(seed, `fault ${kind} at ${aimedAt}`);
-      const share = kind in MOVES ? AIMED_MOVES_SHARE : AIMED_SHARE;
+      const share = kind in MOVES || kind in SITE_FAULTS ? AIMED_MOVES_SHARE : AIMED_SHARE;
       if (!on.has(kind) && !(rare.includes(aimedAt) && random.fraction() < share)) return [];
       return [{ aimedAt, ...strikeAt(kind, random.fraction() * AIMED_FROM_MS_MAX, random) }];
     }),
   );
-  return [...strikes, ...aimed.map((strike, at) => ({ index: strikes.length + at, ...strike }))];
+  // A run adds or gives up a site only once, so an earlier strike would leave none for `rare[0]`.
+  const savesSites = rare.length > 1 && randomStream(seed, 'saves sites').fraction() < 0.75;
+  const isKept = ({ kind, aimedAt }: Omit<Strike, 'index'>): boolean =>
+    !savesSites || !SITE_MOVES.includes(kind) || aimedAt === rare[0];
+  return [...strikes, ...aimed].filter(isKept).map((strike, index) => ({ ...strike, index }));
 };
 
 const strikeAt = (kind: FaultName, atMs: number, random: Random): Omit<Strike, 'index'> => {
