@@ -20,7 +20,8 @@ export type ExpiryWork = 'sweep' | 'ask' | 'remove' | 'none';
 
 export type ExpiryPorts = {
   restMs(): number;
-  paceMs(): number;
+  /** Ends a step. `pauses` is false if the actor continues at once, so that no pause is booked. */
+  paceMs(pauses: boolean): number;
   sweepOn(): ExpiryWork;
   /** Asks these nodes about the batch, and returns those whose `node.answered` may follow. */
   ask(whom: 'others' | 'owners'): readonly NodeId[];
@@ -43,7 +44,8 @@ export const expiryMachine = setup({
   },
   delays: {
     rest: ({ context }) => context.ports.restMs(),
-    pace: ({ context }) => context.ports.paceMs(),
+    pace: ({ context }) =>
+      context.ports.paceMs(context.work === 'sweep' || context.work === 'remove'),
     answerTimeout: ({ context }) => context.answerTimeoutMs,
   },
   guards: {

@@ -315,6 +315,24 @@ stories('a node joins and another leaves while the cache is flooded', () => {
   }
 });
 
+for (const [what, write] of [
+  ['eviction', (at) => [`cache:${at}`, `set ${PAGE}`]],
+  ['a hurried sweep', (at) => [`session:${at}`, `set ${PAGE} px 300`]],
+]) {
+  stories(`the status shows only the pauses that ${what} takes`, () => {
+    const config = { admission: { ...DEFAULT_CONFIG.admission, thresholdMs: 1 } };
+    const { hosts, on } = setUp({ nodes: 1, n: 1, limit: 300_000, config });
+    const [{ clock, node }] = hosts;
+    // Simulated work takes no time, so each reading of the clock stands for some.
+    const monotonicMs = clock.monotonicMs.bind(clock);
+    let readings = 0;
+    clock.monotonicMs = () => monotonicMs() + 0.01 * readings++;
+    for (const at of upTo(200)) on(...write(at));
+    const { workedMs, restedMs } = node.status().admission.tasks.find((it) => it.task === 'reap');
+    assert.ok(restedMs > 0 && restedMs < 1.5 * workedMs, `${restedMs} ms for ${workedMs} ms`);
+  });
+}
+
 stories('a cache with room is no background work', () => {
   const { hosts, clock } = setUp();
   const steps = () => hosts[0].node.status().admission.tasks.find((it) => it.task === 'reap').steps;

@@ -84,10 +84,14 @@ export class EvictionService implements ExpiryPorts {
     return store.cache.limitBytes > 0 ? POLL_MS : config.reap.scanIntervalMs;
   }
 
-  paceMs(): number {
+  paceMs(pauses: boolean): number {
     const { admission, half } = this.#dependencies;
-    if (this.#stepBegunMs === undefined) return 0;
-    return half.restMs(this.#stepBegunMs, admission.grant('reap'));
+    const begunMs = this.#stepBegunMs;
+    if (begunMs === undefined) return 0;
+    return admission.grantShortened('reap', (dueMs) => {
+      const restMs = half.restMs(begunMs, dueMs);
+      return pauses ? restMs : 0;
+    });
   }
 
   sweepOn(): ExpiryWork {

@@ -69,10 +69,12 @@ export class ExpiryService implements ExpiryPorts {
   }
 
   /** A hurried sweep may take half of the node's time, regardless of client load. */
-  paceMs(): number {
+  paceMs(pauses: boolean): number {
     const { admission, half } = this.#dependencies;
-    const restMs = admission.grant('reap');
-    return this.#isHurried ? half.restMs(this.#stepBegunMs, restMs) : restMs;
+    return admission.grantShortened('reap', (dueMs) => {
+      const restMs = this.#isHurried ? half.restMs(this.#stepBegunMs, dueMs) : dueMs;
+      return pauses ? restMs : 0;
+    });
   }
 
   sweepOn(): ExpiryWork {

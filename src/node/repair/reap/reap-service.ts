@@ -79,9 +79,9 @@ export class ReapService implements ReapPorts {
   /** A backlog that has lasted for a whole scan interval may take half of the time. */
   paceMs(): number {
     const { admission, clock, config } = this.#dependencies;
-    const restMs = admission.grant('reap');
     const isBehind = this.#stepBegunMs - this.#busySinceMs > config.reap.scanIntervalMs;
-    return isBehind ? Math.min(restMs, clock.monotonicMs() - this.#stepBegunMs) : restMs;
+    const restMsMax = isBehind ? clock.monotonicMs() - this.#stepBegunMs : Infinity;
+    return admission.grantShortened('reap', (dueMs) => Math.min(dueMs, restMsMax));
   }
 
   hasWork(): boolean {

@@ -50,6 +50,8 @@ export type Admission = {
    * the whole step counts as work; with it only that work does, since the rest was waiting.
    */
   grant(task: BackgroundTask, carried?: Carried): number;
+  /** The same for a task that may rest less. `shorten` turns the rest that is due into that taken. */
+  grantShortened(task: BackgroundTask, shorten: (dueMs: number) => number): number;
   /**
    * Begins a step for another node. The returned function answers it once this node has rested.
    * The time since `begunAtMs`, by default now, counts as rest.
@@ -215,6 +217,13 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
     const restMs = this.#enter(task, carried, nowMs - ledger.begunAtMs, nowMs);
     // Without a call of `begin` the next step begins when the rest is over.
     ledger.begunAtMs = nowMs + restMs;
+    return restMs;
+  }
+
+  grantShortened(task: BackgroundTask, shorten: (dueMs: number) => number): number {
+    const dueMs = this.grant(task);
+    const restMs = shorten(dueMs);
+    this.#ledgerOf(task).restedMs -= dueMs - restMs;
     return restMs;
   }
 

@@ -39,7 +39,7 @@ const leader = () => {
           reap: { ...DEFAULT_CONFIG.reap, intervalMs: 1e9, scanIntervalMs: 1e9 },
         },
         clock: { monotonicMs: () => 0 },
-        admission: { begin: () => undefined, grant: () => PACE_MS },
+        admission: { begin: () => undefined, grantShortened: (_, shorten) => shorten(PACE_MS) },
         ring: {
           nodes: () => [SELF, 'n2'],
           leavers: () => ['n3'],
