@@ -158,6 +158,16 @@ groups:
           summary: '{{ $labels.node }} has less than 2 GiB of free disk space'
           description: 'At 64 MiB the node stops accepting writes, and leaves them to the other nodes. If too few nodes have space, writes are refused. Delete data or add disk space.'
           runbook: 'src/docs/troubleshooting.md#a-disk-is-filling'
+      - alert: CoterieCacheRefusesWrites
+        # A burst may outrun eviction for a moment.
+        expr: rate(coterie_cache_full_refusals_total[5m]) > 0
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: '{{ $labels.node }} keeps refusing writes of cached keys'
+          description: 'The node is at replica.evictBytes and eviction does not free enough, or its disk is almost full. coterie status --every-node says which. A refused overwrite leaves the old value in the cache.'
+          runbook: 'src/docs/troubleshooting.md#a-cache-refuses-writes'
       - alert: CoterieDamagedRows
         expr: sum by (node) (increase(coterie_damaged_rows_total[1h])) + sum by (node) (increase(coterie_scrub_found_total{kind=~"logged|hints|misplaced|miscounted"}[1h])) > 0
         for: 0m

@@ -34,7 +34,15 @@ let complaints: string[] = [];
 let addresses: string[] = [];
 
 inspector.before(async () => {
-  ready = await startLocalCluster(['--nodes', '3', '--show-values']);
+  ready = await startLocalCluster([
+    '--nodes',
+    '3',
+    '--show-values',
+    '--defaults',
+    'cache:=evict',
+    '--replica-evict-bytes',
+    '1GiB',
+  ]);
   cleanups.push(() => ready[Symbol.asyncDispose]());
   client = connect(ready.nodes.map(({ url }) => url));
   cleanups.push(() => client.close());
@@ -210,6 +218,12 @@ inspector('Health charts requests, errors, memory, disk and keys', async () => {
     await assert.rejects(client.get('counted:0', { r: 7 }));
     return (await latest('errors a second')) > 0;
   });
+});
+
+inspector('Health shows the cache of each node', async () => {
+  await view('health');
+  for (const { id } of ready.nodes)
+    await says(panel('eviction').locator('tr'), RegExp(`^${id}[\\d.]+ [KM]iB1.00 GiB0%00$`));
 });
 
 inspector('Health shows what the nodes measured before the page was opened', async () => {

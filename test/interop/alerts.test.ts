@@ -131,6 +131,15 @@ rule('dead keys that keep growing are told, and those of a short absence are not
   fires: ['node="n1"'],
 });
 
+rule('a cache that keeps refusing is told, and a burst is not', {
+  alert: 'CoterieCacheRefusesWrites',
+  series: {
+    'coterie_cache_full_refusals_total{node="n1"}': '0x60 0+20x60',
+    'coterie_cache_full_refusals_total{node="n2"}': '0x60 0+900x3 2700x56',
+  },
+  fires: ['node="n1"'],
+});
+
 rule('damage that only the scrubber sees is told', {
   alert: 'CoterieDamagedRows',
   series: {

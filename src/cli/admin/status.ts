@@ -11,6 +11,8 @@ import type { Verdict } from '../../inspector/data/records.ts';
 import { NOT_ASKED } from '../../inspector/data/lost-nodes.ts';
 import { verdictOf } from '../../inspector/data/verdict.ts';
 import { joinNotes } from '../../node/runtime/telemetry/notes.ts';
+import { cacheLines, evictionByNode, limitNotes } from './cache-status.ts';
+import type { EvictionByNode } from './cache-status.ts';
 import { answered, askEveryNode, showing, shows, statusOf } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { gatherSites, hasSites, siteTables, withSites } from './site-status.ts';
@@ -22,7 +24,10 @@ import { durationIn } from '../shared/flag-values.ts';
 import { byName, tableText } from '../shared/table.ts';
 
 type StatusFlags = OperatorFlags & { readonly wait?: number | true; readonly verbose?: boolean };
-type Judged = (Status | StatusOfSites) & { readonly verdict?: Verdict };
+type Judged = (Status | StatusOfSites) & {
+  readonly verdict?: Verdict;
+  readonly evictionByNode?: EvictionByNode;
+};
 
 export const addStatusCommand = (program: Command): void => {
   shows(program.command('status'), 'status --url ws://127.0.0.1:7400 --watch')
@@ -68,11 +73,14 @@ const notedByAll = async (client: Client, flags: OperatorFlags): Promise<Judged>
   const silent = all.flatMap((each) =>
     'unreachable' in each ? [each.node + NOT_ASKED + each.unreachable] : [],
   );
-  const found = [...silent, ...versionNotes(ours)];
+  const found = [...silent, ...versionNotes(ours), ...limitNotes(ours)];
   const notes = [...cutLinkNotes(ours), ...noted, ...found];
   const verdict = verdictOf(status, ours, found);
   const notesByCode = joinNotes([status, ...ours].map((each) => each.notesByCode ?? {}));
-  const combined = { ...status, nodes: seenByAll(status, ours), notes, notesByCode, verdict };
+  const reports = evictionByNode([status, ...ours]);
+  const caches = Object.keys(reports).length > 0 && { evictionByNode: reports };
+  const nodes = seenByAll(status, ours);
+  const combined = { ...status, nodes, notes, notesByCode, ...caches, verdict };
   return hasSites(status) ? withSites(combined, ours) : combined;
 };
 
@@ -124,6 +132,7 @@ export const tableOf = (status: Judged, detail: Detail = 'all'): string => {
     ...(rows.length > ROWS_AT_A_GLANCE ? [summaryOf(status)] : []),
     ...(isOfSites ? siteTables(status) : []),
     ...strongOf(status, isOfSites),
+    ...cacheLines(status.evictionByNode ?? evictionByNode([status])),
     ...hintsOf(status),
     ...watchesOf(status),
     ...internalsOf(status, detail),

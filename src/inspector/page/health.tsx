@@ -1,4 +1,5 @@
 /** How the cluster is doing: requests, latencies, memory, disks, hints, repair. */
+import { bytesText } from '../../core/base/bytes-text.ts';
 import type { Gauges } from '../data/records.ts';
 import { inPlainWords } from '../data/words.ts';
 import { Empty, NodeName, Panel, duration } from './bits.tsx';
@@ -20,6 +21,7 @@ export const HealthView = () => {
   return (
     <div class="health-view">
       <Plots titles={Object.keys(seen[0]!.history[0]!.measures)} />
+      <Caches statuses={telling.map(({ gauges }) => gauges.status)} />
       <Panel name="latencies" title="Latencies of the last 5–10 s, measured at the coordinator">
         <div class="scroll tall" tabIndex={0}>
           <table class="rows">
@@ -107,6 +109,44 @@ export const HealthView = () => {
         </div>
       </Panel>
     </div>
+  );
+};
+
+/** Shown only if a node has an `evict` prefix. */
+const Caches = ({ statuses }: { readonly statuses: readonly Gauges['status'][] }) => {
+  const caches = statuses.flatMap(({ node, eviction }) => (eviction ? { node, ...eviction } : []));
+  if (caches.length === 0) return null;
+  return (
+    <Panel name="eviction" title="Cache eviction, counted since each node started">
+      <div class="scroll tall" tabIndex={0}>
+        <table class="rows">
+          <thead>
+            <tr>
+              <th>node</th>
+              <th class="number">used size</th>
+              <th class="number">limit</th>
+              <th class="number">share used</th>
+              <th class="number">keys evicted</th>
+              <th class="number">writes refused</th>
+            </tr>
+          </thead>
+          <tbody>
+            {caches.map(({ node, usedBytes, limitBytes, evicted, refused }) => (
+              <tr>
+                <td>
+                  <NodeName id={node} />
+                </td>
+                <td class="number mono">{bytesText(usedBytes)}</td>
+                <td class="number mono">{bytesText(limitBytes)}</td>
+                <td class="number mono">{Math.floor((100 * usedBytes) / limitBytes)}%</td>
+                <td class="number mono">{evicted}</td>
+                <td class="number mono">{refused}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+    </Panel>
   );
 };
 

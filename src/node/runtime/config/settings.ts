@@ -225,10 +225,11 @@ const HINTS: Readonly<Record<LimitKind, string>> = {
   bytes: ' (a number of bytes, or one with B, kB, MB, GB, KiB, MiB or GiB)',
 };
 
-/** `64 MiB`, `1 h`, `4096`: the largest unit that says it in whole numbers. */
+/** `64 MiB`, `10 GB`, `1 h`, `4096`: the largest unit that says it in whole numbers. */
 export const readable = (kind: LimitKind, value: number): string => {
   if (kind === 'count') return String(value);
-  const units = kind === 'ms' ? ['d', 'h', 's', 'ms'] : ['GiB', 'MiB', 'KiB', 'B'];
+  const units =
+    kind === 'ms' ? ['d', 'h', 's', 'ms'] : ['GiB', 'GB', 'MiB', 'MB', 'KiB', 'kB', 'B'];
   const scaleOf = (unit: string): number =>
     (kind === 'ms' ? DURATION_UNITS : SIZE_UNITS).get(unit.toLowerCase())!;
   const unit = units.find((each) => value !== 0 && value % scaleOf(each) === 0);

@@ -10,6 +10,7 @@ import {
   configWith,
   effectiveSettings,
   flagOf,
+  readable,
   variableOf,
 } from '../../../../src/node/runtime/config/settings.ts';
 import { settingsDocument } from '../../../../src/node/runtime/config/settings-document.ts';
@@ -195,6 +196,11 @@ settings('settings.md lists each setting once: common ones first, and limits las
 
 settings('settings.md is as `coterie config --markdown` prints it', () => {
   assert.equal(readFileSync(DOCUMENT, 'utf8'), settingsDocument());
+});
+
+settings('a size is printed in the largest unit that fits it exactly', () => {
+  const texts = [1e10, 10 * 2 ** 30, 15e8, 2 ** 16, 5000, 1001].map((it) => readable('bytes', it));
+  assert.deepEqual(texts, ['10 GB', '10 GiB', '1500 MB', '64 KiB', '5 kB', '1001 B']);
 });
 
 settings.run();
