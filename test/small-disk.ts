@@ -6,17 +6,24 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 const MOUNT = 'mount -t tmpfs -o $1 tmpfs "$2"';
-const inNamespace = (script, ...args) => ['--mount', 'sh', '-c', script, '-', ...args];
+const inNamespace = (script: string, ...args: string[]) => [
+  '--mount',
+  'sh',
+  '-c',
+  script,
+  '-',
+  ...args,
+];
 
 /** Adds tests that need `smallDisk`, or skips them where it cannot be mounted. */
-export const withSmallDisks = (tests) =>
+export const withSmallDisks = <T>(tests: { skipIf(isSkipped: boolean, why: string): T }): T =>
   tests.skipIf(
     spawnSync('unshare', inNamespace(MOUNT, 'size=1m', tmpdir())).status !== 0,
     'only root on Linux can mount a file system',
   );
 
 /** The root directory takes one of the `inodes`; 0 means no limit. */
-export const smallDisk = async (mebibytes, inodes = 0) => {
+export const smallDisk = async (mebibytes: number, inodes = 0) => {
   const mountPoint = mkdtempSync(join(tmpdir(), 'coterie-small-disk-'));
   const limits = `size=${mebibytes}m,nr_inodes=${inodes}`;
   const args = inNamespace(`${MOUNT} && echo mounted && read _`, limits, mountPoint);
@@ -31,7 +38,7 @@ export const smallDisk = async (mebibytes, inodes = 0) => {
       try {
         for (const block = Buffer.alloc(2 ** 20); ;) appendFileSync(filler, block);
       } catch (error) {
-        if (error.code !== 'ENOSPC') throw error;
+        if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
       }
       if (leftBytes > 0) truncateSync(filler, statSync(filler).size - leftBytes);
     },
