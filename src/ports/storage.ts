@@ -150,6 +150,15 @@ export type Storage = {
    * without a log.
    */
   saveSpace?(spareBytes: number | undefined): void;
+  /** Keeps the log to about `bytesMax` from now on, if that is below its own limit. */
+  limitLog?(bytesMax: number): void;
+  /**
+   * Starts to free what the log holds now, with commits of its own. It does nothing if that may take
+   * more than `spareBytes` on the way.
+   */
+  checkpoint?(spareBytes: number): void;
+  /** Whether such a checkpoint is in progress. It ends early if space becomes short. */
+  isCheckpointing?(): boolean;
   /**
    * Checks the next `rowsMax` logged rows not yet in their tables, as they are on disk, and writes
    * damaged ones anew from memory. It is done at the row that was last when the check began. Absent

@@ -102,6 +102,7 @@ logs('keeps every answered commit through any number of lives, and none in part'
           if (random.integer(6) === 0) {
             log.saveSpace!([undefined, undefined, -Infinity, 40, Infinity][random.integer(5)]);
           }
+          if (random.integer(6) === 0) log.checkpoint!(Infinity);
           // What is found damaged on disk, or said to be, is mended beside whatever is under way.
           if (i % 5 === 4) log.checkLog!(2, () => random.integer(3) > 0);
           assert.deepEqual(stateOf(log), states[answered], 'mended or not');
@@ -365,6 +366,28 @@ logs('while space is short the log empties itself, if there is room to place wha
   assert.deepEqual(rowsWith(1000), [0, KEYS.length]);
   const { commits: before } = disk;
   rowsWith(1000);
+  assert.equal(disk.commits, before, 'an empty log makes no commits');
+});
+
+logs('a checkpoint empties the log if there is room, and ends once that is durable', () => {
+  const world = new WorldClock();
+  const disk = new SimDisk();
+  const base = disk.open(new LifeClock(world), randomStream(1, 'disk'));
+  const log = withWriteLog(base, nodeDigest, { ...LIMITS, heldRows: Infinity, logRows: Infinity });
+  for (const key of KEYS) {
+    log.commit([{ type: 'put', table: 'records', key, value: text('v') }], () => undefined);
+  }
+  world.advance(1000);
+  const rowsAfter = (spareBytes: number): number[] => {
+    log.checkpoint!(spareBytes);
+    for (let steps = 0; log.isCheckpointing!() && steps < 10_000; steps++) world.advance(0.1);
+    return ([LOG_TABLE, 'records'] as const).map((each) => base.range(each, { limit: 100 }).length);
+  };
+  assert.deepEqual(rowsAfter(20), [KEYS.length, 0]);
+  assert.deepEqual(rowsAfter(1000), [0, KEYS.length]);
+  const { commits: before } = disk;
+  rowsAfter(1000);
+  world.advance(1000);
   assert.equal(disk.commits, before, 'an empty log makes no commits');
 });
 

@@ -21,6 +21,8 @@ const cacheOf = (evictBytes, more = {}) => ({
   ...more,
 });
 
+const infoField = (info, name) => Number(RegExp(`^${name}:(\\d+)`, 'm').exec(info)[1]);
+
 const withNode = async (options, body) => {
   const lines = [];
   const logTo = { write: (line) => lines.push(line) };
@@ -52,6 +54,7 @@ eviction('doubtful options are warnings', async () => {
   });
   await withNode(cacheOf(MiB, { defaults: [] }), async ({ redis, logs }) => {
     assert.ok(logs('replica.evictBytes is ignored'));
+    assert.ok(infoField(await redis.info('memory'), 'used_memory') > 10 * MiB);
     assert.match(await redis.info('memory'), /maxmemory:0\r\nmaxmemory_policy:noeviction/);
   });
 });
@@ -83,11 +86,39 @@ for (const [bytes, limit] of [
       assert.equal(await redis.exists('session:1', keys.at(-1)), 2);
       const info = await redis.info();
       assert.match(info, RegExp(`maxmemory:${limit}\r\nmaxmemory_policy:allkeys-lrm`));
-      assert.ok(Number(/evicted_keys:(\d+)/.exec(info)[1]) >= keys.length - left);
+      assert.ok(infoField(info, 'evicted_keys') >= keys.length - left);
+      const share = infoField(info, 'used_memory') / limit;
+      assert.ok(share > 0.3 && share < 1, `used_memory is ${share} of maxmemory`);
+      assert.ok(infoField(info, 'used_memory_rss') > 10 * MiB);
+      const { stdout } = await cli(['status'], node.url);
+      assert.match(
+        stdout,
+        /^cache at \S+: .* of [35].00 MiB used \(\d+ %\), [1-9]\d* keys evicted/m,
+      );
       assert.deepEqual(await redis.config('GET', 'maxmemory'), ['maxmemory', `${limit}`]);
     });
   });
 }
+
+eviction(
+  'a directory whose write log exceeds the limit keeps its keys, and takes more',
+  async () => {
+    const dataDir = join(dir, 'logged');
+    const keys = Array.from({ length: 200 }, (_, at) => `cache:${at}`);
+    const writeAll = (redis) => Promise.all(keys.map((key) => redis.set(key, Buffer.alloc(1500))));
+    const overwrite = async ({ redis }) => {
+      for (let round = 0; round < 20; round++) await writeAll(redis);
+    };
+    await withNode({ partitions: 8, dataDir }, overwrite);
+    const config = { replica: { evictBytes: 4 * MiB } };
+    await withNode(cacheOf(0, { dataDir, config }), async ({ node, redis }) => {
+      await eventually('room', () => node.status().eviction.usedBytes < 2 * MiB);
+      assert.equal(await redis.exists(...keys), keys.length);
+      await overwrite({ redis });
+      assert.equal(node.status().eviction.evicted, 0);
+    });
+  },
+);
 
 eviction('import and restore --overwrite count what a full cache refuses, and continue', () =>
   withNode({ partitions: 8 }, async (source) => {

@@ -9,6 +9,7 @@ import { parsePrefixDefaults } from '../../src/node/requests/coordinator/prefix-
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { rootsAreEqual } from '../../src/sim/checkers/checks.ts';
 import { operator } from '../../src/sim/world/moves.ts';
+import { HASTY_LOG } from '../../src/sim/world/world.ts';
 import { simulated } from '../client/simulated.ts';
 import { suite } from '../suite.ts';
 import { codeOf, until } from './cluster.ts';
@@ -20,6 +21,9 @@ const PAGE = 'v'.repeat(5000);
 const AMPLE = 2 ** 30;
 const CACHE = parsePrefixDefaults(['cache:=evict', 'cache:kept:=r:2']);
 const KEY = keyOfText('cache:k');
+/** A log that takes every record, and is far larger than any cache here. */
+const LARGE_LOG = { ...HASTY_LOG, heldRows: 1e9, logBytes: 1e9, logRows: 1e9, rowBytesMax: 1800 };
+const SMALL = 'v'.repeat(1000);
 const upTo = (count) => Array.from({ length: count }, (_, at) => at);
 const configOf = (evictBytes, more = {}) => ({
   replica: { ...DEFAULT_CONFIG.replica, evictBytes },
@@ -122,6 +126,103 @@ stories('a full cache refuses new keys, then overwrites, and never an invalidati
   assert.equal(on('cache:string', 'del'), 1);
   assert.equal(on('session:new', `set ${PAGE}`), 'OK');
   fill(hosts, 0.5);
+  assert.equal(on('cache:k', 'set v'), 'OK');
+});
+
+/** A single node whose 20 cached keys, 20 kB in all, have been written 500 times. */
+const overwritten = (options) => {
+  const made = setUp({ nodes: 1, n: 1, writeLog: LARGE_LOG, ...options });
+  const replies = upTo(500).map((at) => made.on(`cache:${at % 20}`, `set ${SMALL}`, 0, 20));
+  assert.deepEqual(new Set(replies), new Set(['OK']));
+  const [host] = made.hosts;
+  return { ...made, host, keepsAll: () => upTo(20).every((at) => made.has(host, `cache:${at}`)) };
+};
+
+stories('the write log of a small cache does not displace its keys', () => {
+  const { total, keepsAll } = overwritten({ limit: 300_000 });
+  assert.equal(total('evicted'), 0);
+  assert.ok(keepsAll());
+});
+
+for (const [when, share] of [
+  ['while it runs', 2],
+  ['at a restart', 2],
+  ['without refusing', 0.95],
+]) {
+  stories(`a node that gets a lower limit ${when} frees its log, and keeps its keys`, () => {
+    const { world, host, clock, on, keepsAll } = overwritten();
+    assert.ok(host.node.cache.usedBytes > 600_000);
+    host.disk.faults.commitMs = [100, 100];
+    if (when === 'at a restart') {
+      world.crash(host);
+      world.start(host);
+    }
+    fill([host], share);
+    clock.advance(5000);
+    assert.ok(host.node.cache.usedBytes < 100_000);
+    assert.ok(keepsAll());
+    assert.equal(on('cache:new', `set ${SMALL}`, 0, 1000), 'OK');
+  });
+}
+
+stories('a node that refuses frees its log without a write to carry that', () => {
+  const { hosts, clock, on } = setUp({ nodes: 1, n: 1, writeLog: LARGE_LOG, limit: 1_000_000 });
+  const { cache } = hosts[0].node;
+  for (let at = 0; cache.usedBytes < 970_000; at++) on(`session:${at}`, `set ${PAGE}`);
+  while (cache.usedBytes < 1_000_000) on('session:hot', `set ${SMALL}`, 0, 10);
+  clock.advance(2000);
+  assert.equal(on('cache:k', 'set v'), 'OK');
+});
+
+stories('eviction does not wait for a checkpoint that the disk has no space for', () => {
+  const replica = { ...configOf(AMPLE).replica, freeBytesMin: 4000 };
+  const { host, clock, total } = overwritten({ config: { replica } });
+  host.disk.fillUp(20_000);
+  clock.advance(200);
+  host.config.replica.evictBytes = 300_000;
+  clock.advance(1000);
+  assert.ok(total('evicted') > 0);
+});
+
+stories('without an evict prefix, a low limit leaves the log as it is', () => {
+  const config = { reap: { ...DEFAULT_CONFIG.reap, scanIntervalMs: 1000 } };
+  const { host } = overwritten({ prefixDefaults: [], limit: 300_000, config });
+  assert.ok(host.node.cache.usedBytes > 600_000);
+});
+
+stories('a file that has grown into the floor of its disk takes all but cached values', () => {
+  const { hosts, clock, on, put, ask, total } = setUp();
+  const { freeBytesMin } = DEFAULT_CONFIG.replica;
+  const setDisks = (faults) => {
+    for (const { disk } of hosts) Object.assign(disk.faults, faults);
+    clock.advance(2000);
+  };
+  on('cache:string', `set ${PAGE}`);
+  on('cache:hash', 'hset a 1 b 2');
+  setDisks({ freeBytes: freeBytesMin - 1, scatteredBytes: freeBytesMin });
+  const { details, message } = ask(0, requestOf('set v', { key: KEY }), 50);
+  assert.deepEqual(details, { outcome: 'refused', retryable: false, cacheFull: true });
+  const { notesByCode } = hosts[0].node.status();
+  for (const text of [message, notesByCode['cache-full'][0]]) {
+    assert.match(text, /disk .* Enlarge the disk, or stop the node and run coterie compact/);
+    assert.doesNotMatch(text, /limit|evictBytes/);
+  }
+  assert.equal(notesByCode['cache-too-large'], undefined);
+  assert.equal(codeOf(put(0, 'v', { key: KEY }, 50)), 'INSUFFICIENT_STORAGE');
+  assert.equal(on('cache:string', 'set new'), 'INSUFFICIENT_STORAGE');
+  assert.deepEqual([total('refused'), total('evicted')], [3, 0]);
+  assert.equal(on('cache:hash', 'hdel a; hlen'), 1);
+  assert.equal(on('cache:string', 'del'), 1);
+  assert.equal(on('session:1', `set ${PAGE}`), 'OK');
+  assert.equal(on('session:1', 'del'), 1);
+
+  // Without the free pages, the disk is full for all keys (A14).
+  setDisks({ scatteredBytes: 0 });
+  assert.equal(ask(0, requestOf('set v', { key: KEY }), 50).details.cacheFull, undefined);
+  assert.equal(put(0, 'v', { key: KEY }, 50).details.cacheFull, undefined);
+  assert.equal(hosts[0].node.status().notesByCode['cache-full'], undefined);
+
+  setDisks({ freeBytes: 2 * freeBytesMin });
   assert.equal(on('cache:k', 'set v'), 'OK');
 });
 

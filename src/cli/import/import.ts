@@ -185,7 +185,7 @@ const printText = ({ from, copied, gone, cacheFull, skipped, notes }: Report): v
     process.stdout.write(printable(`skipped "${key}": ${reason}\n`));
   }
   const counts = [`${counted(copied, 'key')} copied from ${from}`, `${skipped.length} skipped`];
-  if (cacheFull > 0) counts.push(`${cacheFull} refused by the full cache (replica.evictBytes)`);
+  if (cacheFull > 0) counts.push(`${cacheFull} refused by the full cache`);
   if (gone > 0) counts.push(`${gone} expired or deleted meanwhile`);
   process.stdout.write(`${counts.join(', ')}\n`);
   for (const each of notes) note(each);

@@ -56,6 +56,7 @@ export const PATHS = [
   'expired key removed',
   'cached key evicted',
   'full cache refused',
+  'cache refused for its disk',
   'scan',
   'scan of many pages',
   'row put',

@@ -26,6 +26,8 @@ export const AMPLE_BYTES = 2 ** 30;
 /** A node's limit is set so that it has used one of these shares: below each level, or above it. */
 const SHARES = [0.5, 0.5, 0.5, 0.85, 0.92, 0.97, 1.02, 1.2];
 const PAUSE_MS_MAX = 1500;
+/** In this share of the pauses, a node's file has grown into the free-space floor of its disk. */
+const FRAGMENTED_SHARE = 0.1;
 const CACHED_SHARE = 2 / 3;
 
 export class Evictions {
@@ -54,7 +56,8 @@ export class Evictions {
       }
       if (event.type !== 'answered' || event.reply.type !== 'failed') return;
       if (!isCacheFull(event.reply)) return;
-      count('full cache refused');
+      const isForDisk = event.reply.message.includes('replica.freeBytesMin');
+      count(isForDisk ? 'cache refused for its disk' : 'full cache refused');
       const key = 'key' in event.request ? showKey(event.request.key!) : '';
       const why = (): string => `${event.host.id} refuses it for a full cache`;
       judge.check(() => demand(key.includes(CACHE_PREFIX), 'only the cache gives way', key, why));
@@ -64,7 +67,10 @@ export class Evictions {
 
   end(): void {
     this.#isEnding = true;
-    for (const host of this.#dependencies.world.hosts) setLimit(host, AMPLE_BYTES);
+    for (const host of this.#dependencies.world.hosts) {
+      setLimit(host, AMPLE_BYTES);
+      setFragmented(host, false);
+    }
   }
 
   /** Half of the seeds end with a limit that leaves no cached key. The others check their values. */
@@ -101,6 +107,7 @@ export class Evictions {
     for (const host of world.hosts) {
       const share = common ?? pick(this.#random, SHARES);
       if (host.node !== undefined) setLimit(host, Math.ceil(host.node.cache.usedBytes / share));
+      setFragmented(host, this.#random.fraction() < FRAGMENTED_SHARE);
     }
     world.clock.schedule(() => this.#keepResizing(), this.#random.fraction() * PAUSE_MS_MAX);
   }
@@ -134,6 +141,15 @@ export class Evictions {
     });
   }
 }
+
+/** The file's free pages keep the node above its floor. The fault `full-disk` takes precedence. */
+const setFragmented = ({ config, disk: { faults } }: Host, isFragmented: boolean): void => {
+  const floorBytes = config?.replica.freeBytesMin ?? 0;
+  if (faults.freeBytes === faults.scatteredBytes) faults.freeBytes = 2 ** 40;
+  delete faults.scatteredBytes;
+  if (isFragmented && floorBytes > 0 && faults.freeBytes > floorBytes)
+    faults.freeBytes = faults.scatteredBytes = 0.9 * floorBytes;
+};
 
 /** This bypasses the least value that an operator may set, which no run would reach. */
 const setLimit = ({ config }: Host, bytes: number): void => {

@@ -40,6 +40,8 @@ export type DiskFaults = {
   isPoolBusy?: boolean;
   /** A commit of more bytes than this finds the disk full, and fails or waits for space. */
   freeBytes: number;
+  /** Free pages in the file that no commit can use, as when they are scattered. */
+  scatteredBytes?: number;
   totalBytes?: number;
   /** The next commit fails, and every later one of the same life. */
   failing: boolean;
@@ -159,11 +161,11 @@ export class SimDisk {
       waitsForSpace: () => life.waitsForSpace === true,
       birthmark: () => String(this.#births),
       usage: () => ({
-        fileBytes: this.#grownBytes ?? this.#fileBytes(),
+        fileBytes: (this.#grownBytes ?? this.#fileBytes()) + (this.faults.scatteredBytes ?? 0),
         freeBytes: this.faults.freeBytes,
         totalBytes: this.faults.totalBytes,
       }),
-      reusableBytes: () => this.#reusableBytes(),
+      reusableBytes: () => this.#reusableBytes() + (this.faults.scatteredBytes ?? 0),
       close: (done) => {
         isClosed = true;
         const finish = (): void => {

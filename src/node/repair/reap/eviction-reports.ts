@@ -9,6 +9,7 @@ import { isCached } from '../../requests/coordinator/prefix-defaults.ts';
 import { gauge, total } from '../../runtime/telemetry/metric-kinds.ts';
 import type { Notes } from '../../runtime/telemetry/notes.ts';
 import type { EvictionReport } from '../../runtime/telemetry/status.ts';
+import { CACHE_SPACE_REMEDIES } from '../../storage/store/cache-space.ts';
 import type { DeleteBatchDependencies } from './delete-batch.ts';
 
 export type EvictionReportsDependencies = Pick<
@@ -66,17 +67,13 @@ export class EvictionReports {
     const { self, store } = this.#dependencies;
     const report = this.report();
     if (report === undefined) return {};
-    const refused = store.cache.isAt('refusesAllValues') ? 'all writes of' : 'new';
-    const sizes = `${bytesText(report.usedBytes)} of ${bytesText(report.limitBytes)}`;
     return {
-      'cache-full':
-        store.cache.isAt('refusesNewKeys') &&
-        `${self} refuses ${refused} cached keys, since its data takes ${sizes} (replica.evictBytes). If this persists, raise the limit. Tombstones and uncached keys also count towards it.`,
+      'cache-full': this.#fullNote(report),
       'eviction-blocked': report.objections.map(
         ({ node, prefix }) =>
           `${self} cannot evict keys under ${prefix}, since that prefix lacks the option evict on ${node}. Give all nodes the same prefix defaults.`,
       ),
-      'cache-too-large': this.#diskDoubt() ?? false,
+      'cache-too-large': store.cache.shortOf === undefined && (this.#diskDoubt() ?? false),
     };
   }
 
@@ -92,7 +89,7 @@ export class EvictionReports {
       ),
       total(
         'coterie_cache_full_refusals_total',
-        'Writes of cached keys that this node has refused at replica.evictBytes.',
+        'Writes of cached keys that this node has refused, at replica.evictBytes or for lack of disk space.',
         report?.refused ?? 0,
       ),
       gauge(
@@ -124,6 +121,21 @@ export class EvictionReports {
       const why = `keys under ${showKey(strong)} are strong, so they are never evicted, although their prefix has the option evict`;
       once(`strong ${strong}`, why);
     }
+  }
+
+  #fullNote({ usedBytes, limitBytes }: EvictionReport): string | false {
+    const { self, config, store } = this.#dependencies;
+    const { shortOf } = store.cache;
+    if (shortOf !== undefined) {
+      const floor = bytesText(config.replica.freeBytesMin);
+      return `${self} refuses all writes of cached keys, since its ${shortOf} has less than ${floor} free (replica.freeBytesMin). ${CACHE_SPACE_REMEDIES[shortOf]}.`;
+    }
+    const refused = store.cache.isAt('refusesAllValues') ? 'all writes of' : 'new';
+    const sizes = `${bytesText(usedBytes)} of ${bytesText(limitBytes)}`;
+    return (
+      store.cache.isAt('refusesNewKeys') &&
+      `${self} refuses ${refused} cached keys, since its data takes ${sizes} (replica.evictBytes). If this persists, raise the limit. Tombstones and uncached keys also count towards it.`
+    );
   }
 
   #diskDoubt(): string | undefined {

@@ -97,6 +97,7 @@ export class EvictionService implements ExpiryPorts {
   sweepOn(): ExpiryWork {
     const { clock, keys, store } = this.#dependencies;
     this.#stepBegunMs = undefined;
+    store.cache.fitLog();
     // Another owner may have freed the space, so do not count this node's reads as fruitless.
     if (!store.cache.isAt('evicts')) [this.#evictedBefore.lap, this.#fruitlessMs] = [-1, 0];
     if (!this.#isWanted || this.#restsIfFruitless()) return keys.isEmpty ? 'none' : 'ask';
@@ -134,6 +135,7 @@ export class EvictionService implements ExpiryPorts {
     const { clock, features, state, store } = this.#dependencies;
     return (
       store.cache.isAt('evicts') &&
+      !store.cache.isLogShrinking &&
       clock.monotonicMs() >= this.#restsUntilMs &&
       state() === 'serving' &&
       features.enabled.includes(DATATYPES)

@@ -129,6 +129,9 @@ export const withWriteLog = (
       ? {}
       : { isCold: () => base.isCold!(), prefetch: (...args) => base.prefetch!(...args) }),
     saveSpace: (spareBytes) => log.saveSpace(spareBytes),
+    limitLog: (bytesMax) => log.limit(bytesMax),
+    checkpoint: (spareBytes) => log.checkpoint(spareBytes),
+    isCheckpointing: () => log.isCheckpointing,
     close: (done) => log.close(done),
   };
 };
@@ -160,6 +163,10 @@ class WriteLog {
    */
   readonly #placedUnderWay = new Map<string, number>();
   #pass: Pass | undefined;
+  /** `limits.logBytes`, or less on a node with a small cache (RULES A28). */
+  #logBytes: number;
+  /** The last log row that a checkpoint has to remove. */
+  #checkpointUpTo = 0;
   /** Held records that the pass is due to write. */
   #owed = 0;
   /** The fewest records in the next slice. */
@@ -181,6 +188,8 @@ class WriteLog {
   #begun = 0;
   /** The last log row of a pass whose last slice is durable: no record up to it is held. */
   #forgotten = 0;
+  /** The last log row whose removal is durable. */
+  #removed = 0;
   /** The check under way: the last row it has checked, and the last one it will. */
   #check: { at: number; readonly upTo: number } | undefined;
 
@@ -194,6 +203,7 @@ class WriteLog {
     this.#digest = digest;
     this.#limits = limits;
     this.#clock = clock;
+    this.#logBytes = limits.logBytes;
     this.#sliceRows = Math.ceil(limits.sliceRows * SLICE_SHARE_MIN);
     this.#memory = new LogMemory(limits.blockBytes, 2 * limits.logBytes);
     this.#replay();
@@ -201,6 +211,10 @@ class WriteLog {
 
   get heldBytes(): number {
     return this.#held.bytes;
+  }
+
+  get isCheckpointing(): boolean {
+    return this.#removed < this.#checkpointUpTo;
   }
 
   get(table: StorageTable, key: Uint8Array): Uint8Array | undefined {
@@ -282,11 +296,13 @@ class WriteLog {
     const placed = entries.filter(({ isPlaced }) => isPlaced).map(({ key }) => nameOf(key));
     for (const name of placed) this.#countPlaced(name, 1);
     const upTo = this.#begun;
-    // While space is short, a pass does not wait for new records to set its pace.
-    const slice = this.#slice(isShort ? this.#sliceRows / PASS_PACE : entries.length);
+    // A hurried pass does not wait for new records to set its pace.
+    const isHurried = isShort || this.isCheckpointing;
+    const hurriedPace = isHurried ? this.#sliceRows / PASS_PACE : 0;
+    const slice = this.#slice(Math.max(hurriedPace, isShort ? 0 : entries.length));
     const forgetSlice = this.#held.forgetLater(slice);
-    const trimmed = this.#trimmed(logged.length + (isShort ? TRIMMED_ROWS.value : 0));
-    const [forgotten, obsolete] = [this.#forgotten, this.#placed];
+    const trimmed = this.#trimmed(logged.length + (isHurried ? TRIMMED_ROWS.value : 0));
+    const [forgotten, obsolete, removed] = [this.#forgotten, this.#placed, this.#first - 1];
     const begunAtMs = this.#clock.monotonicMs();
     this.#base.commit([...direct, ...logged, ...slice.map(opOf), ...trimmed], (result) => {
       for (const name of placed) this.#countPlaced(name, -1);
@@ -296,6 +312,7 @@ class WriteLog {
         forgetSlice();
         if (slice.length > 0) this.#resizeSlices(slice.length, begunAtMs);
         this.#forgotten = obsolete;
+        this.#removed = removed;
         // Not yet `obsolete`: commits under way may carry views of what was held when they began.
         this.#memory.release(forgotten);
       }
@@ -318,6 +335,17 @@ class WriteLog {
 
   saveSpace(spareBytes: number | undefined): void {
     this.#spareBytes = spareBytes;
+    if (spareBytes !== undefined) this.#checkpointUpTo = 0;
+    this.#emptyLog();
+  }
+
+  limit(bytesMax: number): void {
+    this.#logBytes = Math.min(this.#limits.logBytes, bytesMax);
+  }
+
+  checkpoint(spareBytes: number): void {
+    if (this.#spareBytes !== undefined || !this.#canAffordPass(spareBytes)) return;
+    this.#checkpointUpTo = this.#durable;
     this.#emptyLog();
   }
 
@@ -326,12 +354,9 @@ class WriteLog {
     this.#base.close(done);
   }
 
-  /** While space is short there may be no other commits to carry a pass, so the log makes its own. */
+  /** A node that refuses writes may have no commits to carry a pass, so the log makes its own. */
   #emptyLog(): void {
-    if (this.#spareBytes === undefined || this.#ownCommit !== 'none') return;
-    const mayPlace = this.#canAffordPass() && (this.#pass !== undefined || this.#isPassDue());
-    const mayTrim = this.#spareBytes >= 0 && this.#first <= this.#placed;
-    if (!mayPlace && !mayTrim) return;
+    if (this.#ownCommit !== 'none' || !(this.isCheckpointing || this.#canSaveSpace())) return;
     this.#ownCommit = 'under-way';
     this.commit([], ({ type }) => {
       // After a failure every later commit fails too, and the node learns of it.
@@ -341,9 +366,15 @@ class WriteLog {
     });
   }
 
+  #canSaveSpace(): boolean {
+    if (this.#spareBytes === undefined) return false;
+    const mayPlace = this.#canAffordPass() && (this.#pass !== undefined || this.#isPassDue());
+    return mayPlace || (this.#spareBytes >= 0 && this.#first <= this.#placed);
+  }
+
   /** A pass fills the table before it frees the log, so it needs room for both. */
-  #canAffordPass(): boolean {
-    return PLACED_SIZE_FACTOR * this.#held.bytes <= (this.#spareBytes ?? Infinity);
+  #canAffordPass(spareBytes: number = this.#spareBytes ?? Infinity): boolean {
+    return PLACED_SIZE_FACTOR * this.#held.bytes <= spareBytes;
   }
 
   /** Checks the log rows that a crash would rely on, and replaces damaged ones from memory. */
@@ -437,7 +468,9 @@ class WriteLog {
   }
 
   #isPassDue(): boolean {
-    const { logBytes, heldRows, logRows } = this.#limits;
+    if (this.isCheckpointing && this.#placed < this.#checkpointUpTo) return true;
+    const { heldRows, logRows } = this.#limits;
+    const logBytes = this.#logBytes;
     const rows = this.#durable - this.#placed;
     if (this.#spareBytes !== undefined && (this.#held.size > 0 || rows >= TRIMMED_ROWS.value))
       return true;
@@ -483,7 +516,7 @@ class WriteLog {
     if (found !== stored)
       throw new RangeError(`the write log should have ${stored} rows, but a scan found ${found}`);
     this.#durable = this.#begun;
-    this.#placed = this.#first - 1;
+    this.#placed = this.#removed = this.#first - 1;
   }
 }
 

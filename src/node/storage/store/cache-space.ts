@@ -1,6 +1,8 @@
-/** Compares the used size of the data file with `replica.evictBytes` (RULES A28). */
+/** Decides how much space a cache has left, by `replica.evictBytes` and by its disk (RULES A28). */
+import { knob } from '../../../core/base/knobs.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Storage } from '../../../ports/storage.ts';
+import type { FreeSpace, SpaceLimit } from './free-space.ts';
 
 /** The share of the limit at which each behaviour begins. */
 export const CACHE_SHARES = {
@@ -11,14 +13,24 @@ export const CACHE_SHARES = {
   refusesAllValues: 1.1,
 } as const;
 
+/** Says how an operator ends the refusals of a cache whose data file cannot grow. */
+export const CACHE_SPACE_REMEDIES: Readonly<Record<SpaceLimit, string>> = {
+  disk: 'Enlarge the disk, or stop the node and run coterie compact',
+  'address space': 'Restart the node with more address space (see ulimit -v)',
+};
+
 /** The write log also commits on its own, so a measurement can go stale between buffer commits. */
 const MEASUREMENT_AGE_MS_MAX = 100;
+/** The write log counts as used and cannot be evicted, so it gets at most this share of the limit. */
+const LOG_SHARE = 1 / 16;
+/** A node that refuses cached keys at its limit checkpoints its write log this often. */
+const CHECKPOINT_INTERVAL_MS = knob('eviction.checkpointIntervalMs', 1000, [0, 200]);
 
 type Dependencies = {
-  readonly storage: Pick<Storage, 'usage' | 'reusableBytes'>;
+  readonly storage: Storage;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** The limit is read each time, since it is a live setting. */
-  readonly limits: { readonly evictBytes: number };
+  readonly limits: { readonly evictBytes: number; readonly logBytes: number };
   /** Whether any prefix has `evict`. Otherwise the limit is ignored. */
   readonly hasCache?: boolean;
 };
@@ -27,13 +39,21 @@ export class CacheSpace {
   /** The keys that this node has evicted since it started, and the writes that it has refused. */
   readonly counts: { evicted: number; refused: number } = { evicted: 0, refused: 0 };
   readonly #dependencies: Dependencies;
+  readonly #space: FreeSpace;
+  readonly #buffer: { readonly bytes: number };
   /** What the buffered changes will add to the file. It is negative if they will free more. */
   #bufferedBytes = 0;
   #storedBytes = 0;
   #measuredAtMs = -Infinity;
+  #logBytes: number;
+  #isLogShrinking = false;
+  #checkpointedAtMs = -Infinity;
 
-  constructor(dependencies: Dependencies) {
+  constructor(dependencies: Dependencies, space: FreeSpace, buffer: { readonly bytes: number }) {
     this.#dependencies = dependencies;
+    this.#space = space;
+    this.#buffer = buffer;
+    this.#logBytes = dependencies.limits.logBytes;
   }
 
   /** It is 0 on a node that evicts nothing. */
@@ -52,6 +72,44 @@ export class CacheSpace {
   get roomBytes(): number {
     if (this.limitBytes === 0) return Infinity;
     return CACHE_SHARES.evicts * this.limitBytes - this.usedBytes;
+  }
+
+  /**
+   * What has too little space for cached values, while it has enough for others (A14). A large value
+   * needs adjacent free pages, so a cache could otherwise grow the file until all puts are refused.
+   */
+  get shortOf(): SpaceLimit | undefined {
+    const isShort = this.limitBytes > 0 && this.#space.reliesOnFreePages(this.#buffer.bytes);
+    return isShort ? this.#space.limitedBy : undefined;
+  }
+
+  /** Whether any writes of cached keys are refused. */
+  get isFull(): boolean {
+    return this.isAt('refusesNewKeys') || this.shortOf !== undefined;
+  }
+
+  /** Whether the write log is being cut to a lower limit, which may make eviction needless. */
+  get isLogShrinking(): boolean {
+    return this.#isLogShrinking;
+  }
+
+  /** Fits the write log to the current limit. It must be called regularly. */
+  fitLog(): void {
+    if (this.limitBytes === 0) return;
+    const { clock, limits, storage } = this.#dependencies;
+    const logBytes = Math.min(limits.logBytes, LOG_SHARE * this.limitBytes);
+    const isLowered = logBytes < this.#logBytes;
+    this.#logBytes = logBytes;
+    storage.limitLog?.(logBytes);
+    const nowMs = clock.monotonicMs();
+    const isDue = nowMs - this.#checkpointedAtMs >= CHECKPOINT_INTERVAL_MS.value;
+    if (isLowered || (isDue && !this.#isLogShrinking && this.isAt('refusesNewKeys'))) {
+      this.#checkpointedAtMs = nowMs;
+      storage.checkpoint?.(this.#space.checkpointBytes(this.#buffer.bytes));
+    }
+    if (!isLowered && !this.#isLogShrinking) return;
+    this.#isLogShrinking = storage.isCheckpointing?.() === true;
+    this.#measuredAtMs = -Infinity;
   }
 
   isAt(level: keyof typeof CACHE_SHARES): boolean {

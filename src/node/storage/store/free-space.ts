@@ -69,6 +69,17 @@ export class FreeSpace {
     return this.#limitedBy;
   }
 
+  /** What a checkpoint of the write log may take now. Below the floor the log frees itself. */
+  checkpointBytes(bufferedBytes: number): number {
+    return this.level(bufferedBytes) === 'enough' ? this.#spareBytes() : -Infinity;
+  }
+
+  /** Whether only the file's free pages keep the level at `enough` after `bufferedBytes`. */
+  reliesOnFreePages(bufferedBytes: number): boolean {
+    const isEnough = this.level(bufferedBytes) === 'enough';
+    return isEnough && this.#diskBytes - bufferedBytes < this.#floorBytes;
+  }
+
   /** The level once `bufferedBytes` more are written. Reuses a recent `enough` measurement. */
   level(bufferedBytes: number): SpaceLevel {
     const isEnough = this.#level === 'enough' && this.#levelAfter(bufferedBytes) === 'enough';
@@ -97,7 +108,7 @@ export class FreeSpace {
       else this.#trace.log('error', 'disk.low', { ...fields, refuses: REFUSED[level] });
     }
     this.#level = level;
-    this.#storage.saveSpace?.(this.#spareBytes());
+    this.#storage.saveSpace?.(level === 'enough' ? undefined : this.#spareBytes());
   }
 
   #levelAfter(bufferedBytes: number): SpaceLevel {
@@ -111,8 +122,7 @@ export class FreeSpace {
   }
 
   /** What the write log may spend to free its own pages, without keeping puts from resuming. */
-  #spareBytes(): number | undefined {
-    if (this.#level === 'enough') return undefined;
+  #spareBytes(): number {
     if (this.#level === 'exhausted') return -Infinity;
     return (
       this.#reusableBytes + Math.max(0, this.#diskBytes - RESERVES_FOR_PASS * this.#reserveBytes)
