@@ -11,6 +11,7 @@ import { Nodes } from '../cluster/nodes.ts';
 import { wakefulCommand } from '../support/awake.ts';
 import { positiveInteger } from '../support/flags.ts';
 import { temporaryFolder } from '../support/folder.ts';
+import { whenInterrupted } from '../support/processes.ts';
 import { writeJson } from '../support/table.ts';
 
 type Flags = Readonly<Record<'limit' | 'bytes' | 'writers' | 'written' | 'samples', number>> & {
@@ -40,7 +41,7 @@ const flags = wakefulCommand('npm run bench -- eviction')
   .option('--bytes-max <count>', 'mix sizes up to this, evenly on a log scale', positiveInteger)
   .option('--nodes <count>', 'in the cluster', positiveInteger, 3)
   .option('--rate <count>', 'of cached values per second (default: no limit)', positiveInteger)
-  .option('--purge <seconds>', 'purge tombstones after one to two times this', positiveInteger)
+  .option('--purge <seconds>', 'let tombstones be purged after this time', positiveInteger)
   .option('--disk <MiB>', 'give each node a tmpfs of this size (needs root)', positiveInteger)
   .option('--writers <count>', 'that each wait for their last write', positiveInteger, 12)
   .option('--written <MiB>', 'of cached values in all', positiveInteger, 1000)
@@ -62,6 +63,11 @@ const living = flags.nodes - (flags.down ? 1 : 0);
 const counts = { sent: 0, refused: 0, failed: 0, logins: 0, failedLogins: 0, loginMsMax: 0 };
 
 const disks = new Map<string, Awaited<ReturnType<typeof smallDisk>>>();
+
+const removeDisks = async (): Promise<void> => {
+  for (const disk of disks.values()) await disk[Symbol.asyncDispose]();
+};
+const uninterrupted = whenInterrupted(removeDisks);
 
 const dataDirOf = (id: string): string => join(disks.get(id)?.root ?? folder.path, id);
 
@@ -189,6 +195,7 @@ try {
   console.table(rows);
   if (flags.json !== undefined) writeJson(flags.json, { options: flags, rows });
 } finally {
-  for (const disk of disks.values()) await disk[Symbol.asyncDispose]();
+  uninterrupted();
+  await removeDisks();
   folder.remove();
 }
