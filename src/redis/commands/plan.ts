@@ -168,7 +168,11 @@ export type RedisConnection = Connected & {
 export type NodeFacts = KeyFacts & {
   readonly budget: MemoryBudget;
   /** The limit is 0 on a node that evicts nothing. */
-  readonly cache: { readonly limitBytes: number; readonly counts: { readonly evicted: number } };
+  readonly cache: {
+    readonly limitBytes: number;
+    readonly usedBytes: number;
+    readonly counts: { readonly evicted: number };
+  };
   readonly stalls: DeadlineClock;
   readonly id: string;
   readonly topics: Pick<

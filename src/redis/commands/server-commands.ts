@@ -9,7 +9,6 @@ import { REDIS_VERSION, optionOf, wrongArity } from '../../core/datatypes/comman
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { CommandError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
-import type { Node } from '../../node/node.ts';
 import { slowlog } from './activity-commands.ts';
 import { arrayOf, local, mapOf, unknownSubcommand } from './plan.ts';
 import type { Plan, PortCommands, RedisConnection, RedisServer } from './plan.ts';
@@ -50,12 +49,12 @@ const SECTIONS: Readonly<Record<string, (server: RedisServer) => Fields>> = {
   }),
   Memory: ({ node, scripts }) => {
     const { allocatedBytes, residentBytes } = node.memory();
-    const cache = node.cache as Node['cache'];
+    const { cache } = node;
     return {
       // Alerts divide this by `maxmemory`.
       used_memory: cache.limitBytes > 0 ? cache.usedBytes : allocatedBytes,
       used_memory_rss: residentBytes,
-      maxmemory: node.cache.limitBytes,
+      maxmemory: cache.limitBytes,
       maxmemory_policy: policyOf(node),
       number_of_cached_scripts: scripts.size,
     };
