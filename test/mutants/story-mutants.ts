@@ -66,6 +66,27 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/features/operations/client-stamps', '{ stamp, ...request }', 'request']],
     story: ['test/sim/set-stories', 'the repeat does not undo a later delete'],
   },
+  // Seeds judge no cache's contents or refusals by its size.
+  {
+    name: 'a write log that ignores the limit of a cache (A28)',
+    changes: [['src/node/storage/store/cache-space', 'storage.limitLog?.(logBytes);', '']],
+    story: ['test/sim/eviction-stories', 'does not displace its keys'],
+  },
+  {
+    name: 'an eviction that does not wait for the log to shrink (A28)',
+    changes: [['src/node/repair/reap/eviction-service', '!store.cache.isLogShrinking &&', '']],
+    story: ['test/sim/eviction-stories', 'lower limit while it runs'],
+  },
+  {
+    name: 'a node that refuses without a checkpoint (A28)',
+    changes: [['src/node/storage/store/cache-space', '(isDue && ', '(false && ']],
+    story: ['test/sim/eviction-stories', 'refuses frees its log'],
+  },
+  {
+    name: 'a cache that grows its file into the floor (A28)',
+    changes: [['src/node/storage/store/cache-space', 'return isShort ?', 'return false ?']],
+    story: ['test/sim/eviction-stories', 'grown into the floor'],
+  },
   // Seeds have no session store.
   {
     name: 'a save of a session that is dated now',
