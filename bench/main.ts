@@ -68,7 +68,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     run: () => import('./volume/main.ts'),
   },
   memory: { measures: 'memory of a node at rest', run: () => import('./memory/main.ts') },
-  soak: { measures: 'memory and latency under a long load', run: () => import('./soak/main.ts') },
+  soak: {
+    measures: 'lost writes and leaks while a service runs through rolling restarts',
+    run: () => import('./soak/main.ts'),
+  },
   churn: { measures: 'disk space under short-lived keys', run: () => import('./churn/main.ts') },
   eviction: {
     measures: 'logins, refusals and disk space while a cache is flooded',

@@ -23,11 +23,12 @@ jobs:
       fail-fast: false
       matrix:
         tier: ["${{ github.event_name == 'push' && 'gate' || 'full' }}"]
-        stage: [static, quick, load, seeds, browser, interop, upgrade, long, fuzz, installs, mutants, tools, node22]
+        stage: [static, quick, load, seeds, browser, interop, upgrade, long, fuzz, installs, mutants, tools, node22, soak]
         exclude:
           - { tier: gate, stage: mutants }
           - { tier: gate, stage: tools }
           - { tier: gate, stage: node22 }
+          - { tier: gate, stage: soak }
     steps:
       - uses: actions/checkout@v5
         with:

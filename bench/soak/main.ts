@@ -1,156 +1,149 @@
 /**
- * `npm run bench:soak -- --minutes 20`: a long run of three server processes at half of what a
- * closed loop reaches. Prints a line a minute: the clients' latencies, and each node's memory and
- * open handles, which should not grow, but for a row cache that still fills. Meanwhile a few
- * checked clients read, modify, write and delete; at the end the oracle of `npm run chaos` looks
- * for lost writes. Exit 1 if there are any.
+ * `npm run bench -- soak`: what a service does in a week, on three nodes with rolling restarts. It
+ * prints its setting, a line for each minute, and a summary. It exits with 1 if a check has failed.
  */
-import { connect } from '../../src/client/index.ts';
-import { integer } from '../../src/cli/shared/exit.ts';
-import type { Status } from '../../src/node/runtime/telemetry/status.ts';
-import { randomStream } from '../../src/sim/runtime/random.ts';
-import { judge } from '../chaos/oracle.ts';
-import { Workload } from '../chaos/workload.ts';
-import { YCSB, disturbanceOf, openLoop, percentileMs } from '../cluster/jobs.ts';
-import type { Disturbance, Job, JobResult } from '../cluster/jobs.ts';
+import { setMaxListeners } from 'node:events';
+import { Option } from 'commander';
+import { YCSB } from '../cluster/jobs.ts';
 import { LoadGenerator } from '../cluster/load.ts';
-import { Nodes } from '../cluster/nodes.ts';
+import type { Nodes } from '../cluster/nodes.ts';
 import { wakefulCommand } from '../support/awake.ts';
-import { rounded, sum } from '../support/numbers.ts';
-import { anonymousMb, handles, residentMb } from '../support/processes.ts';
+import { positiveInteger, positiveNumber } from '../support/flags.ts';
+import { temporaryFolder } from '../support/folder.ts';
+import { sum } from '../support/numbers.ts';
+import { holdIfInterrupted, reportFailure } from '../support/processes.ts';
 import { settingNow, writeJson } from '../support/table.ts';
+import { restartAll, startCluster, untilSafe } from './cluster.ts';
+import { Findings } from './findings.ts';
+import { growthOf, totalOf } from './growth.ts';
+import { pause } from './pace.ts';
+import { runPlainLoad } from './plain-load.ts';
+import type { PlainLoad } from './plain-load.ts';
+import { Sampler } from './samples.ts';
+import { runService } from './service.ts';
 
-const SHARE = 0.5;
-const SLICE_SECONDS = 60;
-const WARM_SECONDS = 10;
-const CHECKED_CLIENTS = 2;
-
-type Minute = Disturbance & {
-  readonly minute: number;
-  readonly perSecond: number;
-  /** Counts by code. */
-  readonly errors: JobResult['errors'];
-  readonly p99Ms: number;
-  readonly p999Ms: number;
-  /** p99 of how long after it was due a request left the generator. */
-  readonly startedLateMs: number;
-  /** CPU of all servers, the checked clients' share included, for each operation of the load. */
-  readonly serverMicroseconds: number;
-  /** Of each node, at the end of the minute. */
-  readonly residentMb: readonly number[];
-  /** The same without the pages of files. */
-  readonly memoryMb: readonly number[];
-  /** The part of it that cached rows have taken. */
-  readonly rowCacheMb: readonly number[];
-  readonly handles: readonly number[];
-};
-
-const options = wakefulCommand('npm run bench -- soak')
-  .option('--minutes <count>', 'how long', integer, 20)
-  .option('--rate <per second>', 'default: half of what a closed loop reaches', integer)
-  .option('--keys <count>', 'written before', integer, 100_000)
-  .option('--value-bytes <count>', 'of each value', integer, 100)
-  .option('--workload <name>', 'a YCSB workload, or get, put', 'a')
-  .option('--json <file>', 'the result, to be kept')
-  .parse()
-  .opts<{
-    readonly minutes: number;
+type Flags = Omit<PlainLoad, 'rate'> &
+  Readonly<Record<'minutes' | 'scale' | 'limit', number>> & {
+    readonly restarts: number | false;
     readonly rate?: number;
-    readonly keys: number;
-    readonly valueBytes: number;
-    readonly workload: string;
     readonly json?: string;
-  }>();
+  };
 
-const job: Job = {
-  ...{ type: 'run', seconds: WARM_SECONDS, pace: { type: 'closed', inFlight: 64 } },
-  ...YCSB[options.workload]!,
-  ...{ keys: options.keys, valueBytes: options.valueBytes, timeoutMs: 10_000 },
-};
+const PLAIN_PER_SECOND = 50;
 
-const rowCacheMb = async (address: string): Promise<number> => {
-  const client = connect(address, { addresses: 'given' });
-  try {
-    const { rowCache } = (await client.status()) as Pick<Status, 'rowCache'>;
-    return Math.round(rowCache.bytes / 2 ** 20);
-  } finally {
-    await client.close();
+const flags = wakefulCommand('npm run bench -- soak')
+  .description(
+    'Sessions, a cache, counters, a strong key and a watch, beside a load on plain keys.',
+  )
+  .option('--minutes <count>', 'how long', positiveNumber, 20)
+  .option('--scale <factor>', 'multiplies all rates', positiveNumber, 1)
+  .option('--limit <MiB>', 'replica.evictBytes', positiveInteger, 256)
+  .option('--restarts <count>', 'rolling restarts, all in the first half', positiveInteger, 3)
+  .option('--no-restarts', 'restart no node')
+  .option(
+    '--rate <per second>',
+    `of the load on plain keys (default: ${PLAIN_PER_SECOND} times the scale)`,
+    positiveInteger,
+  )
+  .option('--keys <count>', 'plain keys, written before', positiveInteger, 100_000)
+  .option('--value-bytes <count>', 'of each plain value', positiveInteger, 100)
+  .addOption(
+    new Option('--workload <name>', 'on the plain keys').choices(Object.keys(YCSB)).default('a'),
+  )
+  .option('--json <file>', 'also write the results there, with all samples')
+  .parse()
+  .opts<Flags>();
+
+const runSeconds = 60 * flags.minutes;
+const plainLoad: PlainLoad = { ...flags, rate: flags.rate ?? PLAIN_PER_SECOND * flags.scale };
+const findings = new Findings();
+const folder = temporaryFolder('soak');
+
+const print = (line: object): void => console.log(JSON.stringify(line));
+
+/** A restart resets memory and descriptors, so the second half has none. */
+const restartInFirstHalf = async (nodes: Nodes, signal: AbortSignal): Promise<void> => {
+  const [begunMs, count] = [performance.now(), flags.restarts || 0];
+  for (let restart = 1; restart <= count; restart++) {
+    const dueMs = begunMs + (restart / (count + 1)) * (runSeconds / 2) * 1000;
+    await pause(dueMs - performance.now(), signal);
+    if (signal.aborted) return;
+    await restartAll(nodes);
+    findings.count('rolling restart', 'done');
   }
 };
 
-const minuteOf = async (
-  minute: number,
-  result: JobResult,
-  cpuSeconds: number,
-  { pids, addresses }: Nodes,
-): Promise<Minute> => {
-  const at = (percent: 99 | 99.9): number => rounded(percentileMs(result.fromIntended, percent), 1);
-  return {
-    minute,
-    perSecond: Math.round(result.perSecond),
-    errors: result.errors,
-    ...{ p99Ms: at(99), p999Ms: at(99.9) },
-    startedLateMs: rounded(percentileMs(result.startedLate, 99), 1),
-    ...disturbanceOf(result),
-    serverMicroseconds: Math.round((1e6 * cpuSeconds) / (result.perSecond * result.seconds)),
-    residentMb: pids.map(residentMb),
-    memoryMb: pids.map(anonymousMb),
-    handles: pids.map(handles),
-    rowCacheMb: await Promise.all(addresses.map(rowCacheMb)),
-  };
+const runMinutes = async (
+  generator: LoadGenerator,
+  { samples }: Sampler,
+  signal: AbortSignal,
+): Promise<readonly object[]> => {
+  const minutes: object[] = [];
+  const begunMs = performance.now();
+  for (let minute = 1; minute <= Math.ceil(flags.minutes) && !signal.aborted; minute++) {
+    // The generator pauses between its jobs, which must not prolong the run.
+    const leftSeconds = Math.min(60 * minute, runSeconds) - (performance.now() - begunMs) / 1000;
+    const latency = await runPlainLoad(generator, plainLoad, Math.max(1, Math.round(leftSeconds)));
+    minutes.push({ minute, ...latency, nodes: samples.map((ofNode) => ofNode.at(-1)) });
+    print(minutes.at(-1)!);
+  }
+  return minutes;
 };
 
-/** Memory of the mean node without its row cache: the least and the most in the later half. */
-const laterMb = (minutes: readonly Minute[]): readonly number[] => {
-  const each = minutes
-    .slice(minutes.length >> 1)
-    .map(({ memoryMb, rowCacheMb }) => (sum(memoryMb) - sum(rowCacheMb)) / memoryMb.length);
-  return [Math.min(...each), Math.max(...each)].map(Math.round);
-};
-
-const nodes = await Nodes.start({ nodes: 3 });
-const generator = new LoadGenerator();
-const end = new AbortController();
-try {
+const soak = async (nodes: Nodes, generator: LoadGenerator): Promise<void> => {
+  await untilSafe(nodes);
   await generator.open(nodes.addresses, 8);
-  await generator.fill(options.keys, options.valueBytes);
-  await generator.run(job);
-  const { perSecond: most } = await generator.run(job);
-  const perSecond = options.rate ?? Math.max(1, Math.round(most * SHARE));
-  process.stdout.write(
-    `${JSON.stringify({ ...settingNow(), most: Math.round(most), perSecond })}\n`,
-  );
+  await generator.fill(flags.keys, flags.valueBytes);
+  print({ ...settingNow(), options: flags, addresses: nodes.addresses });
 
-  const stream = randomStream(1, 'soak');
-  const workload = new Workload(() => stream.fraction());
-  const client = connect(nodes.addresses);
-  const checked = Array.from({ length: CHECKED_CLIENTS }, (_, i) =>
-    workload.run(client, `c${i}`, end.signal),
-  );
-  const minutes: Minute[] = [];
-  for (let minute = 1; minute <= options.minutes; minute++) {
-    // With a pause in which the generator collects: within a minute that would stall all requests.
-    const slice = { ...job, seconds: SLICE_SECONDS, pace: openLoop(perSecond) };
-    let before = nodes.cpu;
-    const result = await generator.run(slice, () => (before = nodes.cpu));
-    minutes.push(await minuteOf(minute, result, nodes.cpu.seconds - before.seconds, nodes));
-    process.stdout.write(`${JSON.stringify(minutes.at(-1))}\n`);
-  }
-  end.abort();
-  await Promise.all(checked);
-  const lost = judge(workload.writes, await workload.finalValues(client));
-  await client.close();
-  const summary = {
-    ...workload.counts,
-    broken: lost.length,
-    laterMbWithoutRowCache: laterMb(minutes),
+  const end = new AbortController();
+  const { signal } = end;
+  // Every session that pauses listens to it.
+  setMaxListeners(0, signal);
+  /** A part that throws ends the run, which still reports what it has found. */
+  const endRun = async (error: Error): Promise<undefined> => {
+    await holdIfInterrupted();
+    findings.fail(`the run could not continue: ${error.message}`);
+    end.abort();
   };
-  process.stdout.write(`${JSON.stringify(summary)}\n${lost.join('\n')}\n`);
-  if (options.json !== undefined)
-    writeJson(options.json, { ...options, most, minutes, ...summary });
-  if (lost.length > 0) process.exitCode = 1;
+  const sampler = new Sampler(nodes, folder.path);
+  const restarts = restartInFirstHalf(nodes, signal).catch(endRun);
+  const [minutes] = await Promise.all([
+    runMinutes(generator, sampler, signal)
+      .catch(endRun)
+      .finally(() => end.abort()),
+    sampler.run(signal).catch(endRun),
+    runService(nodes, { findings, scale: flags.scale, signal }, restarts).catch(endRun),
+    restarts,
+  ]);
+  findings.fail(...nodes.surprises);
+
+  const { samples } = sampler;
+  const summary = {
+    ...findings,
+    evicted: sum(samples.map((ofNode) => totalOf(ofNode, 'evicted'))),
+    purged: sum(samples.map((ofNode) => totalOf(ofNode, 'purged'))),
+    growthInLastThird: samples.map((ofNode) => growthOf(ofNode, (2 / 3) * runSeconds)),
+  };
+  print(summary);
+  for (const work of ['evicted', 'purged'] as const) {
+    if (summary[work] === 0) console.error(`warning: no key was ${work}; raise --minutes`);
+  }
+  if (flags.json !== undefined) writeJson(flags.json, { ...flags, minutes, ...summary, samples });
+  if (findings.broken > 0) process.exitCode = 1;
+};
+
+try {
+  const nodes = await startCluster(folder.path, flags.limit);
+  const generator = new LoadGenerator();
+  try {
+    await soak(nodes, generator);
+  } finally {
+    await generator.close();
+    await nodes.stop();
+  }
+} catch (error) {
+  await reportFailure(error);
 } finally {
-  end.abort();
-  await generator.close();
-  await nodes.stop();
+  folder.remove();
 }

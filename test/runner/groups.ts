@@ -16,6 +16,7 @@ const LONG: readonly string[] = [
   'bench/move-figures',
   'bench/paper',
   'bench/peers',
+  'bench/soak',
   'bench/tail',
   'cli/admin/status',
   'cli/admin/status-safety',
@@ -204,6 +205,7 @@ const SLOWEST_FIRST: readonly string[] = [
 
 /** These files need the inspector's page, a bundle or the package's types. */
 const FULL_BUILD: readonly string[] = [
+  'bench/soak',
   'browser/',
   'interop/',
   'live/admin',

@@ -13,6 +13,7 @@ export const FULL_ONLY: readonly string[] = [
   'bench/move-figures',
   'bench/paper',
   'bench/peers',
+  'bench/soak',
   'bench/tail',
   'contributing',
   'endurance/heal',
