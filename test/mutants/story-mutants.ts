@@ -797,6 +797,63 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     story: ['test/sim/latency', '3 nodes, 50/s, pauses'],
   },
   {
+    name: 'a node that hedges no read (D8)',
+    changes: [
+      [
+        'src/node/requests/coordinator/router',
+        `hedges.begin('read', { request, partition, silent }, patienceMs)`,
+        `hedges.begin('read', { request, partition, silent }, 0)`,
+      ],
+    ],
+    story: ['test/sim/latency', '3 nodes, 50/s, pauses'],
+  },
+  {
+    name: 'a node that hedges no sync (D8)',
+    changes: [['actors/put', 'hedgeTarget(context, event) !== undefined', 'false']],
+    story: ['test/sim/latency', '3 nodes, 50/s, slow syncs'],
+  },
+  {
+    name: 'a client that takes no detour (D8)',
+    changes: [['src/client/transport/operation', 'this.#hedger?.blockerOf(key)', 'undefined']],
+    story: ['test/sim/latency', 'sessions alone beside a frozen node'],
+  },
+  {
+    name: 'a client that does not hedge its own reads (D8)',
+    changes: [
+      ['src/client/transport/client-read', `begin('read', patienceMs,`, `begin('read', 0,`],
+    ],
+    story: ['test/sim/latency', 'own reads beside pauses'],
+  },
+  {
+    name: 'a slow node that never steps aside (D5)',
+    changes: [
+      ['src/node/cluster/readiness/aside-capability', 'if (config.asideFactor === 0)', 'if (true)'],
+    ],
+    story: ['test/sim/latency', 'a CPU quota'],
+  },
+  {
+    name: 'a Redis window without a limit on requests (A20)',
+    changes: [
+      [
+        'src/redis/requests/request-window',
+        'FACTOR_MIN.value * this.#config.inFlightMax + this.#growth',
+        'Infinity',
+      ],
+    ],
+    story: ['test/sim/latency', 'deep pipelines'],
+  },
+  {
+    name: 'a client that sends all its puts to one of its nodes',
+    changes: [
+      [
+        'src/client/transport/ring-transport',
+        'this.#rotated(preferred)[0]',
+        'preferred.toSorted()[0]',
+      ],
+    ],
+    story: ['test/sim/latency', '64 puts in flight, after some sets'],
+  },
+  {
     name: 'a hedge that asks a fallback (D8)',
     changes: [['actors/get', 'event.among.includes(node)', 'true']],
     story: ['test/sim/hedge-stories', 'a hedge asks no fallback'],

@@ -6,7 +6,7 @@ import * as assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { suite } from '../suite.ts';
 import { FAULT_SCENARIOS } from './latency/fault-scenarios.ts';
-import { changesOf, figuresOf } from './latency/figures.ts';
+import { changesOf, stableFiguresOf } from './latency/figures.ts';
 import { OVERLOAD_SCENARIOS } from './latency/overload-scenarios.ts';
 import { formatBlock, formatTable, parseTable } from './latency/table.ts';
 import type { Rows } from './latency/table.ts';
@@ -29,7 +29,9 @@ const rewrite = (scenario: string, rows: Rows): void => {
 for (const { name, spread, run } of SCENARIOS) {
   latency(name, async () => {
     const samples = await run(SEED);
-    const measured = new Map([...samples].map(([row, each]) => [row, figuresOf(each)]));
+    const measured = new Map(
+      [...samples].map(([row, each]) => [row, stableFiguresOf(each, spread)]),
+    );
     if (process.env['REWRITE']) rewrite(name, measured);
     const recorded: Rows = readTable().get(name) ?? new Map();
     assert.deepEqual([...recorded.keys()], [...samples.keys()], 'the table has other rows');

@@ -16,6 +16,9 @@ export const FAULTS = {
   // Only a freeze's first seconds delay requests, so a long run needs several to show them.
   frozen: (world, { clock }) => repeat(world, 20_000, () => clock.pause(10_000)),
 
+  // The node runs for 20 ms in 100.
+  'a CPU quota': (world, { clock }) => repeat(world, 100, () => clock.pause(80)),
+
   'slow syncs': (world, host) => {
     const { faults } = host.disk;
     const usualMs = faults.commitMs;

@@ -1,7 +1,7 @@
 /** Checks which differences from the table of latency count as changes. */
 import * as assert from 'node:assert/strict';
 import { suite } from '../../suite.ts';
-import { changesOf, figuresOf } from './figures.ts';
+import { changesOf, figuresOf, stableFiguresOf } from './figures.ts';
 import { formatTable, parseTable } from './table.ts';
 import type { Samples } from './traffic.ts';
 
@@ -15,7 +15,9 @@ const samplesOf = (slow: number, usualMs = 3): Samples => ({
 });
 
 const changes = (before: Samples, now: Samples): string[] =>
-  changesOf(figuresOf(before), now, 'narrow').map(({ direction, text }) => `${direction}: ${text}`);
+  changesOf(stableFiguresOf(before, 'narrow'), now, 'narrow').map(
+    ({ direction, text }) => `${direction}: ${text}`,
+  );
 
 figures('a tail that comes or goes is a change', () => {
   assert.deepEqual(changes(samplesOf(0), samplesOf(6)), ['worse: p99.9 was 3.0 and is 200']);
@@ -28,12 +30,33 @@ figures('one slow request more or less is no change, although it moves a percent
   assert.deepEqual(changes(samplesOf(12), samplesOf(11)), []);
 });
 
+figures('a p99.9 that rests on two slow requests is not judged, but its p99 is', () => {
+  assert.equal(figuresOf(samplesOf(2))['p99.9'], 200);
+  assert.deepEqual(changes(samplesOf(2), samplesOf(0)), []);
+  assert.deepEqual(changes(samplesOf(2), samplesOf(30)), ['worse: p99 was 3.0 and is 200']);
+});
+
+figures('the p50 of three requests is judged', () => {
+  const three = (ms: number): Samples => ({ served: 3, failed: 0, latenciesMs: [ms, ms, ms] });
+  assert.deepEqual(changes(three(100), three(200)), ['worse: p50 was 100 and is 200']);
+});
+
+const withFailures = (failed: number): Samples => ({
+  ...samplesOf(0),
+  served: 1100 - failed,
+  failed,
+});
+
 figures('fewer served and more failures are worse', () => {
-  assert.deepEqual(changes(samplesOf(0), { ...samplesOf(0), served: 1090, failed: 10 }), []);
-  assert.deepEqual(changes(samplesOf(0), { ...samplesOf(0), served: 1000, failed: 100 }), [
-    'worse: served was 1100 and is 1000',
-    'worse: failed was 0 and is 100',
+  assert.deepEqual(changes(withFailures(3), withFailures(16)), []);
+  assert.deepEqual(changes(withFailures(3), withFailures(100)), [
+    'worse: served was 1097 and is 1000',
+    'worse: failed was 3 and is 100',
   ]);
+});
+
+figures('a row without failures may gain none', () => {
+  assert.deepEqual(changes(withFailures(0), withFailures(1)), ['worse: failed was 0 and is 1']);
 });
 
 figures('the table reads back as it was written, also without latencies', () => {

@@ -6,7 +6,7 @@ export const COLUMNS = ['served', 'failed', 'p50', 'p99', 'p99.9'] as const;
 type Column = (typeof COLUMNS)[number];
 type Percentile = Exclude<Column, 'served' | 'failed'>;
 
-/** Latencies are in ms. A closed loop has none, nor has a percentile with no sample above it. */
+/** Latencies are in ms. A closed loop has none, and the table leaves out an unstable p99.9. */
 export type Figures = Readonly<Record<Column, number | undefined>>;
 
 export type Change = { readonly direction: 'worse' | 'better'; readonly text: string };
@@ -17,7 +17,12 @@ export type Spread = 'narrow' | 'wide';
 const LATENCY_FACTORS = { narrow: 1.25, wide: 1.7 } as const;
 
 /** Two values differ if the greater exceeds `factor` times the lesser by more than `plus`. */
-const tolerancesOf = (spread: Spread): Record<Column, { factor: number; plus: number }> => ({
+type Tolerance = { readonly factor: number; readonly plus: number };
+
+const exceeds = (greater: number, lesser: number, { factor, plus }: Tolerance): boolean =>
+  greater > factor * lesser + plus;
+
+const tolerancesOf = (spread: Spread): Record<Column, Tolerance> => ({
   served: { factor: 1.08, plus: 0 },
   failed: { factor: 2, plus: 10 },
   p50: { factor: LATENCY_FACTORS[spread], plus: 0 },
@@ -48,7 +53,18 @@ const rangeOf = (samples: Samples, percentile: Percentile): readonly [number, nu
   const sorted = slowestFirst(samples);
   const above = Math.floor(sorted.length / ONE_IN[percentile]);
   const ranks = Math.ceil(2 * Math.sqrt(above)) + 1;
-  return [sorted[above + ranks] ?? 0, sorted[Math.max(0, above - ranks)]!];
+  return [sorted[above + ranks] ?? sorted.at(-1)!, sorted[Math.max(0, above - ranks)]!];
+};
+
+/**
+ * The figures for the table. A p99.9 rests on one or two samples. It is stable only if the samples
+ * of neighbouring ranks are within its tolerance, and otherwise it is neither recorded nor judged.
+ */
+export const stableFiguresOf = (samples: Samples, spread: Spread): Figures => {
+  const figures = figuresOf(samples);
+  const [least, most] = rangeOf(samples, 'p99.9');
+  const isStable = !exceeds(most, least, tolerancesOf(spread)['p99.9']);
+  return isStable ? figures : { ...figures, 'p99.9': undefined };
 };
 
 const directionOf = (
@@ -57,11 +73,12 @@ const directionOf = (
   samples: Samples,
   spread: Spread,
 ): Change['direction'] | undefined => {
-  const { factor, plus } = tolerancesOf(spread)[column];
+  if (column === 'failed' && recorded === 0 && samples.failed > 0) return 'worse';
+  const tolerance = tolerancesOf(spread)[column];
   const isCount = column === 'served' || column === 'failed';
   const [least, most] = isCount ? [samples[column], samples[column]] : rangeOf(samples, column);
-  if (least > factor * recorded + plus) return column === 'served' ? 'better' : 'worse';
-  if (recorded > factor * most + plus) return column === 'served' ? 'worse' : 'better';
+  if (exceeds(least, recorded, tolerance)) return column === 'served' ? 'better' : 'worse';
+  if (exceeds(recorded, most, tolerance)) return column === 'served' ? 'worse' : 'better';
   return undefined;
 };
 
@@ -73,7 +90,7 @@ export const changesOf = (recorded: Figures, samples: Samples, spread: Spread): 
   const measured = figuresOf(samples);
   return COLUMNS.flatMap((column) => {
     const [before, now] = [recorded[column], measured[column]];
-    // A percentile comes or goes only with the number served, which is compared itself.
+    // A recorded percentile goes only with the number served, which is compared itself.
     if (before === undefined || now === undefined) return [];
     const direction = directionOf(column, before, samples, spread);
     const text = `${column} was ${shown(column, before)} and is ${shown(column, now)}`;

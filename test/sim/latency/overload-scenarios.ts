@@ -1,7 +1,9 @@
-/** Clients ask more of three slow nodes than they can serve. */
+/** Clients keep at least one of three slow nodes busy, and mostly ask more than it can serve. */
 import type { Client } from '../../../src/client/api/client.ts';
 import type { Random } from '../../../src/ports/random.ts';
 import { pick } from '../../../src/sim/runtime/random.ts';
+import type { RedisConnection } from './redis-connection.ts';
+import type { RedisPool } from './redis-pool.ts';
 import { VALUE } from './scenario.ts';
 import type { Scenario } from './scenario.ts';
 import { Testbed } from './testbed.ts';
@@ -14,6 +16,7 @@ const MACHINES = { nodes: 3, slowdown: 4 };
 const WARM_UP_MS = 1500;
 const MEASURED_MS = 6000;
 const KEYS = 2000;
+const FLUSHED_KEYS = 3000;
 
 const anyKey = (random: Random): string => `key:${random.integer(KEYS)}`;
 
@@ -36,10 +39,18 @@ const getsAndPuts =
 const lightClients: Load = (traffic, testbed) =>
   traffic.arrivals('light client', 180, getsAndPuts(clientsOf(testbed, MACHINES.nodes)));
 
+/**
+ * The light client of a node that is flooded alone. Whether the other nodes' clients wait for that
+ * node varies too much between seeds. A single client needs three times as long for its samples.
+ */
+const lightClient: Load = (traffic, testbed) =>
+  traffic.arrivals('light client', 60, getsAndPuts(clientsOf(testbed, 1)));
+
+/** The rate is far above the nodes' capacity, since near it the p50 varies too much between seeds. */
 const hotKey: Load = (traffic, testbed) =>
   traffic.arrivals(
     '6 clients',
-    2600,
+    3200,
     getsAndPuts(clientsOf(testbed, 6), () => 'hot'),
   );
 
@@ -58,28 +69,81 @@ const manyClients: Load = (traffic, testbed) =>
 const flood: Load = (traffic, testbed) =>
   traffic.callers('1200 callers', 1200, getsAndPuts(clientsOf(testbed, 3)));
 
+const putsInFlight = (traffic: Traffic, client: Client): Promise<void> =>
+  traffic.callers('64 callers', 64, (random) =>
+    client.put(anyKey(random), VALUE, { lastWriteWins: true }),
+  );
+
+const onlyPuts: Load = (traffic, testbed) =>
+  putsInFlight(traffic, testbed.connect(testbed.world.hosts[0]!));
+
+/** Its sets connect the client to every node, and it then spreads its puts over them. */
+const putsAfterSets: Load = async (traffic, testbed) => {
+  const client = testbed.connect(testbed.world.hosts[0]!);
+  for (let i = 0; i < 20; i++) await client.set(`set:${i}`, VALUE);
+  await putsInFlight(traffic, client);
+};
+
+const anySet = (random: Random): string => `SET redis:${anyKey(random)} ${VALUE}`;
+
 const redisFlood: Load = (traffic, testbed) => {
   const redis = testbed.redisAt(testbed.world.hosts[0]!);
-  return traffic.callers('300 callers', 300, (random) =>
-    redis.call(`SET redis:${anyKey(random)} ${VALUE}`),
+  return traffic.callers('300 callers', 300, (random) => redis.call(anySet(random)));
+};
+
+const pipelines: Load = (traffic, testbed) => {
+  const redis = testbed.redisAt(testbed.world.hosts[0]!);
+  const connections = Array.from({ length: 32 }, () => redis.connect());
+  return traffic.callers('32 connections, 128 deep', 32 * 128, (random) =>
+    pick(random, connections).call(anySet(random)),
   );
 };
 
-const scenario = (name: string, ...loads: readonly Load[]): Scenario => ({
+const scenario = (name: string, loads: readonly Load[], measuredMs = MEASURED_MS): Scenario => ({
   name,
   spread: 'wide',
   run: async (seed) => {
     const testbed = new Testbed(seed, MACHINES);
-    const traffic = new Traffic(testbed, WARM_UP_MS, MEASURED_MS);
+    const traffic = new Traffic(testbed, WARM_UP_MS, measuredMs);
     await testbed.run(Promise.all(loads.map((load) => load(traffic, testbed))));
     return traffic.rows;
   },
 });
 
+/** Returns a connection to a database that it has filled. */
+const filled = async (redis: RedisPool, database: number): Promise<RedisConnection> => {
+  const connection = redis.connect();
+  await connection.call(`SELECT ${database}`);
+  await Promise.all(
+    Array.from({ length: FLUSHED_KEYS }, (_, i) => connection.call(`SET key:${i} ${VALUE}`)),
+  );
+  return connection;
+};
+
+/** The flushes together outlast the light clients, so that every light request meets one. */
+const flushes: Scenario = {
+  name: 'a flush beside steady requests',
+  spread: 'narrow',
+  run: async (seed) => {
+    const testbed = new Testbed(seed, MACHINES);
+    const redis = testbed.redisAt(testbed.world.hosts[0]!);
+    const connections = await testbed.run(Promise.all([1, 2, 3].map((it) => filled(redis, it))));
+    const traffic = new Traffic(testbed, WARM_UP_MS, MEASURED_MS);
+    const requests = connections.map((connection) => () => connection.call('FLUSHDB'));
+    const row = `FLUSHDB of ${FLUSHED_KEYS} keys`;
+    await testbed.run(Promise.all([traffic.series(row, requests), lightClients(traffic, testbed)]));
+    return traffic.rows;
+  },
+};
+
 export const OVERLOAD_SCENARIOS: readonly Scenario[] = [
-  scenario('a hot key', hotKey, lightClients),
-  scenario('a stampede', stampede, lightClients),
-  scenario('many light clients', manyClients),
-  scenario('a flood of the client port', flood, lightClients),
-  scenario('a flood of the Redis port', redisFlood, lightClients),
+  scenario('a hot key', [hotKey, lightClients]),
+  scenario('a stampede', [stampede, lightClients]),
+  scenario('many light clients', [manyClients]),
+  scenario('a flood of the client port', [flood, lightClients]),
+  scenario('a flood of the Redis port', [redisFlood, lightClient], 3 * MEASURED_MS),
+  scenario('deep pipelines', [pipelines]),
+  scenario('64 puts in flight, from a new client', [onlyPuts]),
+  scenario('64 puts in flight, after some sets', [putsAfterSets]),
+  flushes,
 ];

@@ -6,6 +6,7 @@ export type Rows = ReadonlyMap<string, Figures>;
 
 const PREAMBLE = `Latency and overload in simulated time. Latencies are in ms, of the requests that were served.
 The CPU costs behind them are assumed (cpu.ts), so compare these figures only with each other.
+A p99.9 that is not stable is left out (figures.ts).
 To write them anew: REWRITE=1 npm run test:long -- sim/latency`;
 
 const NAME_WIDTH = 48;

@@ -48,6 +48,13 @@ export class Traffic {
     await Promise.all(Array.from({ length: count }, call));
   }
 
+  /** Sends `requests` one after another, from the end of the warm-up. */
+  async series(row: string, requests: readonly Request[]): Promise<void> {
+    const random = this.#begin(row);
+    await this.#testbed.sleep(this.#fromMs - this.#nowMs);
+    for (const request of requests) await this.#timed(row, request(random));
+  }
+
   async #openLoop(
     row: string,
     gapMs: (random: Random) => number,
