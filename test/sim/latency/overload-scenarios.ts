@@ -46,12 +46,12 @@ const lightClients: Load = (traffic, testbed) =>
 const lightClient: Load = (traffic, testbed) =>
   traffic.arrivals('light client', 60, getsAndPuts(clientsOf(testbed, 1)));
 
-/** The rate is far above the nodes' capacity, since near it the p50 varies too much between seeds. */
+/** With fewer clients, or a rate nearer to the nodes' capacity, the figures vary more between seeds. */
 const hotKey: Load = (traffic, testbed) =>
   traffic.arrivals(
-    '6 clients',
+    '12 clients',
     3200,
-    getsAndPuts(clientsOf(testbed, 6), () => 'hot'),
+    getsAndPuts(clientsOf(testbed, 12), () => 'hot'),
   );
 
 const stampede: Load = (traffic, testbed) => {
