@@ -122,6 +122,18 @@ stories('a delayed answer counts as memory until it is sent, cancelled or lost',
   }
 });
 
+stories('cancelled hedges leave no memory counted', () =>
+  withConnection(250_000, {}, async ({ sleep, send, hedge, heldBytes }) => {
+    for (let id = 2; id < 22; id++) {
+      hedge(id);
+      await sleep(15);
+      send(id, { type: 'cancel' });
+    }
+    await sleep(100);
+    assert.equal(heldBytes(), 0);
+  }),
+);
+
 stories('an answer is delayed by at most 250 ms, and half of its time', async () => {
   const valueBytesMax = 3_000_000;
   const links = { ...DEFAULT_CONFIG.links, clientFrameBytesMax: 2 * valueBytesMax };

@@ -16,7 +16,7 @@ const UNDELAYED_BYTES = knob('hedging.undelayedBytes', 16 * 1024, [1]);
 const BYTES_PER_MS = 8000;
 const DELAY_MS_MAX = knob('hedging.answerDelayMs', 250, [1]);
 
-type Held = { readonly bytes: number; readonly timer: Timer };
+type Held = { readonly bytes: number; readonly timer: Timer; readonly send: () => void };
 
 export class HedgedAnswers {
   readonly #clock: Clock;
@@ -28,7 +28,7 @@ export class HedgedAnswers {
     this.#flow = flow;
   }
 
-  /** Returns true if `reply` is delayed. `send` is then called later, unless the request is dropped. */
+  /** Returns true if `reply` is delayed. `send` is then called once, later. */
   delay(
     request: HandledRequest,
     reply: ServerReply,
@@ -38,25 +38,23 @@ export class HedgedAnswers {
     const bytes = reply.type === 'value' ? bytesOfReply(reply) : 0;
     if (bytes <= UNDELAYED_BYTES.value || !this.#flow.mayDelayReply(bytes)) return false;
     const delayMs = Math.min(bytes / BYTES_PER_MS, DELAY_MS_MAX.value, deadline.leftMs / 2);
-    const timer = this.#clock.setTimeout(() => {
-      this.drop(request);
-      this.#flow.guard(send);
-    }, Math.ceil(delayMs));
-    this.#held.set(request, { bytes, timer });
+    const timer = this.#clock.setTimeout(() => this.end(request), Math.ceil(delayMs));
+    this.#held.set(request, { bytes, timer, send });
     this.#flow.holdReply(bytes);
     return true;
   }
 
-  /** Frees the delayed answer to `request`, if there is one. */
-  drop(request: HandledRequest): void {
+  /** Ends the delay of `request`, if any. `send` also frees what a cancelled request holds. */
+  end(request: HandledRequest): void {
     const held = this.#held.get(request);
     if (held === undefined) return;
     this.#held.delete(request);
     this.#clock.clearTimeout(held.timer);
     this.#flow.holdReply(-held.bytes);
+    this.#flow.guard(held.send);
   }
 
   close(): void {
-    for (const request of this.#held.keys()) this.drop(request);
+    for (const request of this.#held.keys()) this.end(request);
   }
 }
