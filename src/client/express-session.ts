@@ -16,7 +16,7 @@ import { INTERNALS } from './api/internals.ts';
 import type { Values } from './calls/values.ts';
 import { Newest } from './datatypes/newest.ts';
 import { orderedWritesOf, READ_NEWEST } from './ordered-writes.ts';
-import { logoutLeadMs, replacing } from './session-generations.ts';
+import { logoutLeadMs, replacing, saveLeadMs } from './session-generations.ts';
 import { codec, keptTimes, sessionIn } from './stored-session.ts';
 import type { SessionData, Stored } from './stored-session.ts';
 import { textKeyBatches } from './text-keys.ts';
@@ -123,8 +123,10 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
 
     set(sid: string, session: SessionData, done?: (error?: unknown) => void): void {
       const copy = copyOf(session);
-      const valueAt = (savedAtMs: number) => codec.encode({ savedAtMs, session: copy });
-      const write = { type: 'put', valueAt, ttlMs: this.#lifeMs(session) } as const;
+      const leadMs = saveLeadMs(copy);
+      const valueAt = (atMs: number) => codec.encode({ savedAtMs: atMs + leadMs, session: copy });
+      const ttlMs = this.#lifeMs(session);
+      const write = { type: 'put', valueAt, ttlMs, isExact: leadMs > 0 } as const;
       settled(
         this.#write(sid, (key) => orderedWritesOf(this.#client).write(key, write)),
         done,

@@ -39,6 +39,8 @@ type PlainWrite =
       /** Makes the value, given the write's timestamp. */
       readonly valueAt: (writtenAtMs: number) => ValueInput;
       readonly ttlMs: number | undefined;
+      /** Without this, the put may be dated a little later than `valueAt` was told. */
+      readonly isExact?: boolean;
     }
   | {
       readonly type: 'delete' | 'delete-if-found';
@@ -219,7 +221,8 @@ export class OrderedWrites {
       const nowMs = this.#writer.nowMs();
       // Unless the clock is behind, let the writer pick the timestamp, as it can correct a refused
       // one.
-      const writtenAtMs = !isStrong && earliestMs > nowMs ? earliestMs : undefined;
+      const isDated = earliestMs > nowMs || (write.type === 'put' && write.isExact === true);
+      const writtenAtMs = !isStrong && isDated ? Math.max(earliestMs, nowMs) : undefined;
       // On a strong key a context is a condition, so only one of two racing deletes finds the
       // value.
       const options = isStrong

@@ -6,7 +6,7 @@
  * succeed (RULES A12), and readers get the one with the later timestamp. So the timestamps rank the
  * writes of a generation, whatever the clocks say:
  *
- *   save (the stored timestamp)  <  regeneration (just after it)  <  logout
+ *   login  <  save (the stored timestamp)  <  regeneration (just after it)  <  logout
  */
 import type { CoterieError } from '../core/base/errors.ts';
 import { putId } from '../core/base/ids.ts';
@@ -52,12 +52,19 @@ const generationOf = (session: FastifySession | undefined): string | undefined =
 export const logoutLeadMs = (read: Values): number =>
   generationOf(sessionIn(read)) === undefined ? 0 : LOGOUT_LEAD_MS;
 
+/**
+ * How far beyond its login the saves of a session are dated. An isolated node may keep a copy of the
+ * login, which must lose to them when it appears.
+ */
+export const saveLeadMs = (session: SessionData): number =>
+  generationOf(session) === undefined ? 0 : 1;
+
 const regenerates = ({ sid, expected, session }: Replacement): boolean =>
   (generationOf(session) ?? sid) !== expected;
 
 const timestampOf = (next: Replacement, stored: Stored, read: Values, nowMs: number): number => {
   if (next.ttlMs === 'ended') return Math.max(nowMs, lastWriteMs(read, nowMs) + 1 + LOGOUT_LEAD_MS);
-  const { savedAtMs, writtenAtMs } = keptTimes(stored, read, nowMs);
+  const { savedAtMs, writtenAtMs } = keptTimes(stored, read, nowMs, saveLeadMs(stored.session));
   // The saves of an old session are dated `CLOCK_SKEW_MS_MAX` ago, and a logout is dated now.
   return regenerates(next) ? Math.max(savedAtMs + 1, nowMs - CLOCK_SKEW_MS_MAX / 2) : writtenAtMs;
 };

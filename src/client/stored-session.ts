@@ -44,8 +44,9 @@ export const keptTimes = (
   stored: Stored,
   read: Values,
   nowMs: number,
+  leadMs = 0,
 ): { readonly savedAtMs: number; readonly writtenAtMs: number } => {
-  // Every save or delete that has seen this session is dated after `lastWriteMs`.
-  const savedAtMs = Math.min(stored.savedAtMs, lastWriteMs(read, nowMs));
+  // A delete that has seen this session is dated more than `leadMs` after `lastWriteMs`.
+  const savedAtMs = Math.min(stored.savedAtMs, lastWriteMs(read, nowMs) + leadMs);
   return { savedAtMs, writtenAtMs: Math.max(savedAtMs, nowMs - CLOCK_SKEW_MS_MAX) };
 };

@@ -254,6 +254,51 @@ for (const isRetried of [false, true]) {
   );
 }
 
+generations('a retried login that an isolated node kept hides no save or regeneration', () =>
+  simulated(async (cluster) => {
+    const { world, after } = cluster;
+    const [one, other] = [0, 1].map((at) => serverOf(cluster, { at }));
+    // On a busy server, time passes between the encoding of a session and the sending of its put.
+    const wallMs = one.clock.wallMs.bind(one.clock);
+    let busyMs = 0;
+    one.clock.wallMs = () => wallMs() + (busyMs += 1);
+    const sids = Array.from({ length: 10 }, (_, index) => `a${index}`);
+    const { send } = one.link;
+    const lost = { type: 'failed', code: 'TIMEOUT', message: 'lost', details: {} };
+    let mend;
+    one.link.send = (request, reply) => {
+      if (request.type !== 'put' || request.attempt > 1) return other.link.send(request, reply);
+      mend ??= world.cutOff([world.hosts[0]]);
+      send(request, () => undefined);
+      after(100).then(() => reply(lost));
+    };
+    await Promise.all(sids.map(one.create));
+    const generationOf = (at) => (at % 2 === 0 ? 'g1' : 'g2');
+    await Promise.all(sids.filter((_, at) => at % 2 === 1).map((sid) => other.regenerate(sid)));
+    const saveOf = (count) => (sid, at) =>
+      other.replace(sid, generationOf(at), sessionOf(generationOf(at), { count }));
+    // A record recognizes a retried put until 32 others have followed it.
+    for (let count = 1; count <= 40; count++) await Promise.all(sids.map(saveOf(count)));
+    mend();
+    await after(3000);
+    for (const [at, sid] of sids.entries()) {
+      assert.equal((await other.client.get(ORDINARY + sid, { r: 3 })).values.length, 2);
+      assert.deepEqual(await other.get(sid), sessionOf(generationOf(at), { count: 40 }));
+    }
+  }),
+);
+
+generations('a clock that is set hours ahead fails one login, which corrects it', () =>
+  simulated(async (cluster) => {
+    const { clock, create, save } = serverOf(cluster);
+    await create('a');
+    clock.skewMs += 3 * 3_600_000;
+    await assert.rejects(create('b'), { code: 'BAD_TIMESTAMP' });
+    await create('b');
+    assert.equal(await save('b'), 'ok');
+  }),
+);
+
 generations('the calls of one store take effect in order, and queued saves share a put', () =>
   simulatedStrong(async (cluster) => {
     for (const prefix of PREFIXES) {

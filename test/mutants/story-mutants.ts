@@ -105,6 +105,11 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     story: ['test/client/session-generations', 'between the read and the put'],
   },
   {
+    name: 'a login that is dated later than its saves',
+    changes: [['src/client/express-session', 'isExact: leadMs > 0', 'isExact: false']],
+    story: ['test/client/session-generations', 'a retried login'],
+  },
+  {
     name: 'saves of one timestamp in a random order',
     changes: [['src/client/session-generations', 'if (rank !== undefined)', 'if (false)']],
     story: ['test/client/session-generations', 'failed save that an isolated'],

@@ -53,9 +53,10 @@ export class Writer {
     } catch (error) {
       if (!(error instanceof CoterieError) || error.outcome !== 'refused') throw error;
       const { now } = error.details;
-      if (typeof now !== 'number' || options.writtenAtMs !== undefined) throw error;
-      // Our clock was set since a node last told the time.
+      if (typeof now !== 'number') throw error;
+      // Our clock may have been set since a node last told the time.
       this.#stamps.heard(now);
+      if (options.writtenAtMs !== undefined) throw error;
       const { key, value, contexts } = put;
       return this.#send(this.newPut(key, value, { ...options, context: contexts }), options);
     }
