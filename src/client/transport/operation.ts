@@ -81,6 +81,8 @@ const PAUSE_MS = 50;
 const PAUSE_MS_MAX = 1000;
 /** The node's deadline is this much before ours, so that its answer (who acked) still arrives. */
 const MARGIN_MS_MAX = 50;
+/** For this long after a node has answered OVERLOADED, the error of an unsent request says so. */
+const RECENT_OVERLOAD_MS = 10_000;
 
 /**
  * A request that waits for its turn longer than this share of its time is not sent any more. Else,
@@ -339,6 +341,8 @@ class Operation {
         'CONDITION_NOT_MET',
         'the set was not applied, because its timestamp was rejected. Try again.',
       );
+    if (error?.code === 'OVERLOADED' && !error.details['sameKey'])
+      this.#parts.budget.overloadedAtMs = this.#parts.clock.monotonicMs();
     if (error?.details['agreed'] === true) return this.#fail(error);
     if (error?.outcome === 'unknown') this.#unknown = error;
     // A detour is no retry, so the usual route still gets its try, at once and for free.
@@ -448,7 +452,13 @@ class Operation {
   }
 
   #crowded(waiting: number | 'too many'): void {
-    const message = `${waiting} requests are already queued in this client. Send fewer at once.`;
+    const { clock, budget } = this.#parts;
+    const queued = `${waiting} requests are already queued in this client`;
+    // An overloaded node makes the client send less at once, so its queue grows at the usual load.
+    const message =
+      clock.monotonicMs() - budget.overloadedAtMs < RECENT_OVERLOAD_MS
+        ? `${queued}, and a node has recently answered OVERLOADED. Send fewer at once, or add nodes.`
+        : `${queued}. Send fewer at once.`;
     this.#fail(this.#withEarlier(new CoterieError('OVERLOADED', message)));
   }
 

@@ -66,6 +66,8 @@ const EARNED_PER_S = 10;
 export class RetryBudget {
   /** The size of the values of the open operations that have sent a hedged request. */
   hedgedBytes = 0;
+  /** When a node last answered OVERLOADED for more than one key, on the monotonic clock. */
+  overloadedAtMs = -Infinity;
   #tokens = RESERVE;
   #atMs: number;
 

@@ -732,6 +732,30 @@ connections(
   },
 );
 
+for (const [when, details, pauseMs, isNamed] of [
+  ['recently', {}, 0, true],
+  ['long ago', {}, 6000, false],
+  ['for one key', { sameKey: true }, 0, false],
+] as const) {
+  const says = isNamed ? 'says' : 'does not say';
+  connections(`an unsent request ${says} that a node was overloaded ${when}`, async () => {
+    const { client: store, clock, dialled, limitInFlight } = world(['ws://a:1'], { retriesMax: 0 });
+    limitInFlight(1);
+    const refused = errorOf(store.get('a'));
+    await clock.advance(0);
+    answer(dialled[0], failed('OVERLOADED', details));
+    assert.equal((await refused).code, 'OVERLOADED');
+    await clock.advance(pauseMs);
+    void store.repair('b', { timeoutMs: 60_000 }).catch(() => undefined);
+    const error = errorOf(store.get('c'));
+    await clock.advance(4500);
+    const { code, outcome, message } = await error;
+    assert.deepEqual([code, outcome], ['OVERLOADED', 'refused']);
+    assert.match(message, /queued in this client.*Send fewer at once/);
+    assert.equal(/recently answered OVERLOADED.*add nodes/.test(message), isNamed, message);
+  });
+}
+
 /** A client without retries whose node takes `inFlight` requests at once; many more may wait. */
 const crowded = (inFlight: number) => {
   const roomy = (seeds: readonly string[], options: SocketTransportOptions) =>
