@@ -109,7 +109,7 @@ packaging('what is packed is what a user runs or reads, and no more', async () =
   ];
   const paths = packed.files.map(({ path }) => path);
   const wanted =
-    /^(?:package\.json|LICENSE|(?:test\/sim\/)?README\.md|actors\/(?:README\.md|[\w-]+\.ts)|src\/examples\/.+|dist\/client\/(?:coterie\.js|[\w-]+\.(?:cjs|d\.cts))|dist\/(?:actors|src)\/.+\.(?:js|d\.ts|html|css|svg)|src\/ops\/[\w.-]+|src\/(?:wire\/PROTOCOL\.md|wire\/protocol\.cddl|core\/RULES\.md|inspector\/screens\/\w+\.png|node\/CONFIGURATION\.md|docs\/[\w/-]+\.md))$/;
+    /^(?:package\.json|LICENSE|(?:test\/sim\/)?README\.md|actors\/(?:README\.md|[\w-]+\.ts)|src\/examples\/.+|dist\/client\/(?:coterie\.js|[\w-]+\.(?:cjs|d\.cts))|dist\/(?:actors|src)\/.+\.(?:js|d\.ts|html|css|svg)|src\/ops\/[\w.-]+|src\/(?:wire\/PROTOCOL\.md|wire\/protocol\.cddl|wire\/protocol-vectors\.txt|core\/RULES\.md|inspector\/screens\/\w+\.png|node\/CONFIGURATION\.md|docs\/[\w/-]+\.md))$/;
   assert.deepEqual(
     paths.filter((path) => !wanted.test(path)),
     [],

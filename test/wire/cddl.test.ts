@@ -12,6 +12,7 @@ import { encodeServerReply } from '../../src/wire/reply-codec.ts';
 import { encodeClientRequest } from '../../src/wire/request-encoder.ts';
 import { suite } from '../suite.ts';
 import { parseCddl } from './cddl.ts';
+import { examples } from './examples.ts';
 
 const cddl = suite('the CDDL of the client protocol');
 const wire = (file: string): string =>
@@ -22,13 +23,11 @@ const bytes = (length: number): Uint8Array => new Uint8Array(length).fill(7);
 const obeys = (rule: string, frame: Uint8Array): void =>
   assert.equal(RULES.mismatch(rule, decodeCbor(frame)), undefined);
 
-cddl('is obeyed by every worked example of protocol.md', () => {
-  const examples = [...wire('../docs/protocol.md').matchAll(/```hex (\S+)\n([^`]*)```/g)];
+cddl('is obeyed by every worked example and test vector', () => {
   assert.ok(examples.length >= Object.keys(OPS).length, `${examples.length} examples`);
-  for (const [, name, block] of examples) {
-    const hex = block!.split('\n').map((line) => /^(?:\s*[0-9a-f]{2,}(?=\s|$))*/.exec(line)![0]);
-    const frame = Buffer.from(hex.join('').replace(/\s/g, ''), 'hex');
-    obeys(name!.toLowerCase().replaceAll('_', '-'), frame);
+  for (const [name, hex] of examples) {
+    const frame = Buffer.from(hex, 'hex');
+    obeys(name.toLowerCase().replaceAll('_', '-'), frame);
     obeys('message', frame);
   }
 });
