@@ -72,8 +72,17 @@ manual('each alert points to the entry of troubleshooting.md that names it', () 
 const methodsOf = ({ prototype }) =>
   Object.getOwnPropertyNames(prototype).filter((name) => name !== 'constructor');
 
-manual('client.md gives every method its signature, an example with a result, and errors', () => {
-  const sections = read('src/docs/client.md').split(/^### /m);
+/** A simple method has a row in a table: its anchor and signature, what it does, and its errors. */
+const METHOD_ROW = /^\| <a id="(\w+)"><\/a>`(\w+)\(.*\): .+` \| [^|]+ \| [^|]+ \|$/gm;
+
+manual('client.md gives every method its signature and errors, and an example or a row', () => {
+  const page = read('src/docs/client.md');
+  const sections = page.split(/^### /m);
+  const tabled = [...page.matchAll(METHOD_ROW)].map(([, anchor, name]) => {
+    assert.equal(anchor, name.toLowerCase());
+    assert.ok(methodsOf(Client).includes(name), `${name} is no method`);
+    return name;
+  });
   const protectedOnes = read('src/client/handles/handles.ts').match(/(?<=protected .*?)\w+(?=\()/g);
   const handles = {
     counterOf: [CounterHandle, Handle],
@@ -83,7 +92,7 @@ manual('client.md gives every method its signature, an example with a result, an
     listOf: [ListHandle],
   };
   assert.ok(methodsOf(Client).length > 30);
-  for (const name of methodsOf(Client)) {
+  for (const name of methodsOf(Client).filter((each) => !tabled.includes(each))) {
     const section = sections.find((each) => each.startsWith(`${name}\n`)) ?? '';
     const parts = /```text\n(.*?)```.*?```js\n(.*?\); \/\/ .*?)```.*\*\*Errors:/s.exec(section);
     assert.ok(parts !== null, name);
