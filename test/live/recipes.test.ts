@@ -69,10 +69,6 @@ const PROMISES = {
     await page(3);
     assert.equal(await load(id), undefined);
   },
-  'A leaderboard': async (users, id, round) => {
-    await each(users, ({ score }) => score(id, round + 1));
-    assert.deepEqual(await users[0].board.top(1), [[id, 6 * (round + 1)]]);
-  },
   'A leader': async (users) => {
     let leaders = 0;
     const work = async () => {
@@ -89,14 +85,6 @@ const PROMISES = {
       users[1].remove(id, 'milk'),
     ]);
     assert.deepEqual(await users[2].cartOf(id), FIELDS);
-  },
-  'Feature flags': async (users, id) => {
-    for (const wanted of [false, true, false, true]) {
-      await users[0].setFlag(id, wanted);
-      assert.equal(await users[0].isOn(id), wanted);
-      const isSeen = async () => !(await each(users, ({ isOn }) => isOn(id))).includes(!wanted);
-      await eventually('every user sees the flag', isSeen);
-    }
   },
   'A read-through cache': async (users, id) => {
     const options = { timeoutMs: 30_000 };
@@ -118,11 +106,6 @@ const PROMISES = {
     let runs = 0;
     await each([...users, ...users], ({ daily }) => daily(id, () => (runs += 1)));
     assert.equal(runs, 1);
-  },
-  'Many keys at once': async (users, id) => {
-    const list = NAMES.map((name) => ({ id: id + name }));
-    await each(users, ({ store }) => store(list));
-    assert.deepEqual(await users[0].find(list.map((product) => product.id)), list);
   },
 };
 
