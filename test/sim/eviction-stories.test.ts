@@ -204,7 +204,7 @@ stories('a file that has grown into the floor of its disk takes all but cached v
   assert.deepEqual(details, { outcome: 'refused', retryable: false, cacheFull: true });
   const { notesByCode } = hosts[0].node.status();
   for (const text of [message, notesByCode['cache-full'][0]]) {
-    assert.match(text, /disk .* Enlarge the disk, or stop the node and run coterie compact/);
+    assert.match(text, /disk .* Enlarge the disks of all nodes, or delete .* run coterie compact/);
     assert.doesNotMatch(text, /limit|evictBytes/);
   }
   assert.equal(notesByCode['cache-too-large'], undefined);

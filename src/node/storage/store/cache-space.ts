@@ -15,7 +15,7 @@ export const CACHE_SHARES = {
 
 /** Says how an operator ends the refusals of a cache whose data file cannot grow. */
 export const CACHE_SPACE_REMEDIES: Readonly<Record<SpaceLimit, string>> = {
-  disk: 'Enlarge the disk, or stop the node and run coterie compact',
+  disk: 'Enlarge the disks of all nodes, or delete the cached keys and run coterie compact on each node while it is stopped',
   'address space': 'Restart the node with more address space (see ulimit -v)',
 };
 
