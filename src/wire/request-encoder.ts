@@ -23,7 +23,7 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
       setOptions(options, request);
       const writer = begun(OPS.get, id, 2);
       writeKey(writer, request.key);
-      writer.item(encodeCbor(options));
+      writeOptions(writer, options);
       return writer.take();
     }
     case 'put': {
@@ -167,8 +167,21 @@ const writePut = (writer: CborWriter, request: PutRequest): void => {
   writer.bytes(bytesOfHex(request.putId));
   writer.uint(request.writtenAt);
   writer.uint(request.attempt);
-  // Of any type, as a program gave them: the node says what is wrong with them.
-  writer.item(encodeCbor(options));
+  writeOptions(writer, options);
+};
+
+/** A value may have any type, as a program gave it. The node says what is wrong with it. */
+const writeOptions = (writer: CborWriter, options: Record<string, unknown>): void => {
+  const names = Object.keys(options);
+  writer.map(names.length);
+  for (const name of names) {
+    const value = options[name];
+    writer.ascii(name);
+    // Nearly every request has only these two, and a call of the encoder costs far more.
+    if (typeof value === 'number' && value >>> 0 === value) writer.uint(value);
+    else if (value === 'one-owner') writer.ascii(value);
+    else writer.item(encodeCbor(value));
+  }
 };
 
 const CONDITION_NAMES = { absent: 'ifAbsent', seen: 'ifContext' } as const;
