@@ -1,8 +1,8 @@
 /** Checks that every partition regains all its acceptors once the faults end, while clients read. */
-import type { Waits } from '../../../actors/epoch-changes.ts';
 import { bytesOfString, keyOfText } from '../../core/base/ids.ts';
 import type { StrongKeyReport } from '../../node/features/strong/strong-commands.ts';
 import { ownersOf, servingHosts } from '../checkers/checks.ts';
+import { epochChangesAt } from '../world/strong-faults.ts';
 import type { Host, World } from '../world/world.ts';
 import { STRONG_PREFIX } from './side-workload.ts';
 import type { Stepper } from './stepper.ts';
@@ -51,10 +51,10 @@ export class StrongVotes {
   /** A change that never ends does no harm until its partition needs the next one. */
   #checkChangesEnd(stepper: Stepper): void {
     const hosts = servingHosts(this.#world);
-    const before = new Set(hosts.flatMap(changesAt));
+    const before = new Set(hosts.flatMap(epochChangesAt));
     const pending = (): readonly string[] =>
       hosts.flatMap((host) =>
-        changesAt(host)
+        epochChangesAt(host)
           .filter((change) => before.has(change))
           .map(({ kind, shard }) => `${kind} of ${shard} at ${host.id}`),
       );
@@ -91,9 +91,6 @@ export class StrongVotes {
     return [...keys.values()];
   }
 }
-
-const changesAt = ({ node }: Host): Waits['busy'] =>
-  (node?.stateOf('epochChanges')?.context as Waits | undefined)?.busy ?? [];
 
 /** A node answers this command within the call. */
 const reportOf = ({ node }: Host, key: string): StrongKeyReport | undefined => {

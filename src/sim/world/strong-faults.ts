@@ -1,4 +1,5 @@
 /** Faults that aim at the acceptors of strong keys. They strike only in seeds that have such keys. */
+import type { Waits } from '../../../actors/epoch-changes.ts';
 import { sameBytes } from '../../core/base/bytes.ts';
 import { byteString } from '../../core/base/ids.ts';
 import type { Fault } from './faults.ts';
@@ -47,11 +48,15 @@ export const STRONG_FAULTS = {
   'full-acceptor': {
     perSecondMax: 0.1,
     strike: (world, strike) => {
-      const host = world.hosts[Math.floor(strike.other * world.hosts.length)]!;
+      const serving = world.hosts.filter(({ node }) => node?.state === 'serving');
+      const changing = serving.filter((each) => epochChangesAt(each).length > 0);
+      const hosts = changing.length > 0 ? changing : serving;
+      const host = hosts[Math.floor(strike.other * hosts.length)];
+      if (host === undefined) return;
       const { faults } = host.disk;
       world.say(`${host.id}'s disk is full`);
       faults.freeBytes = 0;
-      world.during(3000 + strike.size * 5000, () => {
+      world.during(6000 + strike.size * 8000, () => {
         faults.freeBytes = 2 ** 40;
         if (host.node === undefined) world.start(host);
       });
@@ -60,6 +65,10 @@ export const STRONG_FAULTS = {
     },
   },
 } as const satisfies Readonly<Record<string, Fault>>;
+
+/** The changes of acceptors that the node of `host` takes part in now. */
+export const epochChangesAt = ({ node }: Host): Waits['busy'] =>
+  (node?.stateOf('epochChanges')?.context as Waits | undefined)?.busy ?? [];
 
 const upset = (world: World, host: Host, strike: Strike): void => {
   if (strike.chance < 0.4) {
