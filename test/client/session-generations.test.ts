@@ -261,7 +261,7 @@ generations('a retried login that an isolated node kept hides no save or regener
     // On a busy server, time passes between the encoding of a session and the sending of its put.
     const wallMs = one.clock.wallMs.bind(one.clock);
     let busyMs = 0;
-    one.clock.wallMs = () => wallMs() + (busyMs += 1);
+    one.clock.wallMs = () => wallMs() + (busyMs += 5);
     const sids = Array.from({ length: 10 }, (_, index) => `a${index}`);
     const { send } = one.link;
     const lost = { type: 'failed', code: 'TIMEOUT', message: 'lost', details: {} };
