@@ -37,6 +37,8 @@ export type NodeOptions = {
   readonly keepsLogs?: boolean;
   /** The port on which each founder speaks the Redis protocol; default: none does. */
   readonly redisPorts?: readonly number[];
+  /** Whether those ports also answer Sentinel commands. */
+  readonly hasSentinel?: boolean;
   /** The port on which each founder listens, if its URL is that of a proxy. */
   readonly listenPorts?: readonly number[];
   /** Each node is given the first so many as seeds; default: the founders. */
@@ -214,7 +216,10 @@ export class Nodes {
       const entryAt = (i: number): string => (sites ? `${sites[i]}/${idAt(i)}` : idAt(i));
       words.push('--bootstrap', Array.from({ length: nodes }, (_, i) => entryAt(i)).join());
     }
-    if (redisPorts?.[index] !== undefined) words.push('--redis', `${HOST}:${redisPorts[index]}`);
+    if (redisPorts?.[index] !== undefined) {
+      words.push('--redis', `${HOST}:${redisPorts[index]}`);
+      if (this.#options.hasSentinel) words.push('--redis-sentinel');
+    }
     for (const seed of this.#urls.slice(0, seeds)) if (seed !== url) words.push('--seed', seed);
     return [...words, ...(this.#options.flags ?? [])];
   }

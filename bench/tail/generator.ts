@@ -1,7 +1,8 @@
-/** The process of the clients. The Redis and etcd clients talk to one server, which has no fault. */
+/** The process of the clients. They all start at one server. */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { IOptions } from 'etcd3';
+import { Redis } from 'ioredis';
 import { CoterieClient } from '../peers/coterie.ts';
 import { clientOf } from '../peers/etcd.ts';
 import { answerQuestions } from '../support/worker.ts';
@@ -11,6 +12,8 @@ import type { Request, Sample } from './open-loop.ts';
 export type Load = {
   readonly system: 'coterie' | 'etcd';
   readonly addresses: readonly string[];
+  /** The Redis ports, in the order in which the Redis clients try them. */
+  readonly sentinels?: readonly string[];
   readonly rate: number;
   readonly valueBytes: number;
   /** Seconds of a closed loop before the open loop begins. */
@@ -35,9 +38,24 @@ const requestOf = (
   return { client, command, isWrite, send: (round) => send(keyOf(round)) };
 };
 
-const coterieRequests = (addresses: readonly string[], value: Buffer): readonly Request[] => {
+/** Has the timeouts that the manual recommends. */
+const sentinelClientOf = (urls: readonly string[]): Redis =>
+  new Redis({
+    name: 'coterie',
+    sentinels: urls.map((url) => ({
+      host: new URL(url).hostname,
+      port: Number(new URL(url).port),
+    })),
+    sentinelCommandTimeout: 1000,
+    socketTimeout: 6000,
+  }).on('error', () => undefined);
+
+const coterieRequests = (
+  { addresses, sentinels = [] }: Load,
+  value: Buffer,
+): readonly Request[] => {
   const native = new CoterieClient(addresses);
-  const [plain, counting] = [native.connectionOf(0), native.connectionOf(1)];
+  const [plain, counting] = [sentinelClientOf(sentinels), sentinelClientOf(sentinels)];
   return [
     requestOf('native', 'put', (key) => native.overwrite(key, value)),
     requestOf('Redis+INCR', 'GET', (key) => counting.getBuffer(key)),
@@ -45,11 +63,12 @@ const coterieRequests = (addresses: readonly string[], value: Buffer): readonly 
     requestOf('Redis+INCR', 'INCR', (key) => counting.incr(`${key}:count`)),
     requestOf('native', 'get', (key) => native.db.get(key)),
     requestOf('Redis+INCR', 'SET', (key) => counting.set(key, value)),
+    requestOf('typed', 'set', (key) => native.db.set(key, value)),
     requestOf('Redis', 'GET', (key) => plain.getBuffer(key)),
   ];
 };
 
-const everyKind = (addresses: readonly string[], value: Buffer): readonly Request[] => {
+const everyKind = ({ addresses }: Load, value: Buffer): readonly Request[] => {
   const native = new CoterieClient(addresses);
   const [plain, counting] = [native.connectionOf(0), native.connectionOf(1)];
   return [
@@ -85,7 +104,7 @@ const retried = async (send: () => Promise<unknown>): Promise<unknown> => {
   }
 };
 
-const etcdRequests = ([address]: readonly string[], value: Buffer): readonly Request[] => {
+const etcdRequests = ({ addresses: [address] }: Load, value: Buffer): readonly Request[] => {
   const client = clientOf(address!, ETCD_OPTIONS);
   return [
     requestOf('etcd', 'put', (key) => retried(() => client.put(key).value(value).exec())),
@@ -111,9 +130,9 @@ answerQuestions<Question, readonly Sample[]>(async (question) => {
     stopping.abort();
     return samples;
   }
-  const { system, addresses, rate, valueBytes, warm, slow } = question.load;
+  const { system, rate, valueBytes, warm, slow } = question.load;
   const requestsOf = system === 'etcd' ? etcdRequests : slow ? everyKind : coterieRequests;
-  const requests = requestsOf(addresses, randomBytes(valueBytes));
+  const requests = requestsOf(question.load, randomBytes(valueBytes));
   await warmUp(requests, warm);
   samples = openLoop(requests, rate, stopping.signal);
   return [];

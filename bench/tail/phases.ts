@@ -56,7 +56,7 @@ export type Target = {
 };
 
 const CLI = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
-/** The clients talk to the first server. The third has the faults, except in `own pauses`. */
+/** The third server has the faults. Clients start there in the `own` phases, and otherwise at the first. */
 export const VICTIM = 2;
 /** A status takes a node several milliseconds, which clients would feel. */
 export const POLL_MS = 500;
@@ -140,8 +140,8 @@ const runFaults = async (timeline: Timeline, target: Target): Promise<void> => {
     return recover();
   };
   if (timeline.wants('pauses')) {
+    await beforeFault?.();
     await timeline.phase('pauses', () => pauseRepeatedly(servers, VICTIM, timeline.seconds));
-    await timeline.phase('own pauses', () => pauseRepeatedly(servers, 0, timeline.seconds));
   }
   if (timeline.wants('restart')) {
     await beforeFault?.();
@@ -191,22 +191,63 @@ const runBackgroundWork = async (timeline: Timeline, cluster: FilledCluster): Pr
   }
 };
 
+const untilNoneIsAside = ({ operator }: FilledCluster): Promise<unknown> =>
+  operator.until('no node to be aside', async () => !(await operator.status(0)).aside?.length);
+
 /** A node that is still returning, or aside, orders no keys, so its fault would delay nobody. */
-const untilVictimOrdersKeys = async (
-  timeline: Timeline,
-  { operator }: FilledCluster,
-): Promise<void> => {
+const untilVictimOrdersKeys = async (timeline: Timeline, cluster: FilledCluster): Promise<void> => {
   await timeline.pause(0.5);
-  await operator.until(
-    'no node to be aside',
-    async () => !(await operator.status(0)).aside?.length,
-  );
+  await untilNoneIsAside(cluster);
   await timeline.pause(0.2);
+};
+
+/** A series of phases whose clients start at the server `at`. */
+type Part = { readonly at: number; readonly only: readonly string[] };
+
+/** Clients leave a node that fails and do not return, so each fault of their own node needs new ones. */
+const partsOf = ({ only }: Plan): readonly Part[] => {
+  const faults: readonly string[] = FAULTS.filter((name) => only.includes(name));
+  const work = only.filter((name) => !faults.includes(name));
+  return [
+    { at: 0, only: faults },
+    ...faults.map((fault) => ({ at: VICTIM, only: [fault] })),
+    ...(work.length === 0 ? [] : [{ at: 0, only: work }]),
+  ];
+};
+
+const runPart = async (cluster: FilledCluster, plan: Plan, at: number): Promise<Run> => {
+  const { nodes } = cluster;
+  const sentinels = [...nodes.redisUrls.slice(at), ...nodes.redisUrls.slice(0, at)];
+  const addresses = [nodes.addresses[at]!, sentinels[0]!];
+  await untilNoneIsAside(cluster);
+  return underLoad({ ...plan, system: 'coterie', addresses, sentinels }, async (timeline) => {
+    await runFaults(timeline, {
+      servers: nodes,
+      beforeFault: () => untilVictimOrdersKeys(timeline, cluster),
+      healthy: () => nodes.healthy(),
+    });
+    await runBackgroundWork(timeline, cluster);
+  });
+};
+
+/** Joins the parts into one run, with the calm of the first. */
+const runParts = async (cluster: FilledCluster, plan: Plan): Promise<Run> => {
+  const [first, ...others] = partsOf(plan);
+  let run = await runPart(cluster, { ...plan, only: first!.only }, first!.at);
+  for (const { at, only } of others) {
+    // Only the new clients have code to compile.
+    const part = await runPart(cluster, { ...plan, only, warm: plan.warm / 4 }, at);
+    const prefix = at === VICTIM ? 'own ' : '';
+    const phases = part.phases.slice(1).map((phase) => ({ ...phase, name: prefix + phase.name }));
+    const samples = part.samples.filter(({ dueMs }) => dueMs >= phases[0]!.fromMs);
+    run = { ...run, phases: [...run.phases, ...phases], samples: [...run.samples, ...samples] };
+  }
+  return run;
 };
 
 export const runCoterie = async (plan: Plan): Promise<Run> => {
   const settings = { COTERIE_STREAMS_BYTES_PER_SECOND_MIN: '0' };
-  const nodeOptions = { redisPorts: await freePorts(1), settings };
+  const nodeOptions = { redisPorts: await freePorts(3), hasSentinel: true, settings };
   const setup = {
     ...plan,
     nodeOptions,
@@ -215,16 +256,7 @@ export const runCoterie = async (plan: Plan): Promise<Run> => {
   };
   console.error(`filling three nodes with ${plan.keys} keys`);
   return FilledCluster.with(3, setup, async (cluster) => {
-    const { nodes } = cluster;
-    const addresses = [nodes.addresses[0]!, ...nodes.redisUrls];
-    const run = await underLoad({ ...plan, system: 'coterie', addresses }, async (timeline) => {
-      await runFaults(timeline, {
-        servers: nodes,
-        beforeFault: () => untilVictimOrdersKeys(timeline, cluster),
-        healthy: () => nodes.healthy(),
-      });
-      await runBackgroundWork(timeline, cluster);
-    });
+    const run = await runParts(cluster, plan);
     if (run.phases.every(({ megabytesPerSecond }) => megabytesPerSecond === undefined)) return run;
     await cluster.stop();
     const copy = (): Promise<number> =>

@@ -53,12 +53,21 @@ test('a request counts in the phase in which it was due, and none is left out', 
   assert.deepEqual([between.phase, between.requests], ['between', 1]);
 });
 
-test('all three clients are measured through a freeze of a real node', async () => {
+test('all clients are measured through a freeze of another node, and of their own', async () => {
   const plan = { only: ['freeze'], keys: 100, valueBytes: 10, rate: 70, seconds: 0.4, warm: 0.1 };
   const run = await runCoterie(plan);
-  const frozen = rowsOf(run).filter(({ phase }) => phase === 'freeze');
-  assert.equal(frozen.map(({ client }) => client).join(), 'native,Redis,Redis+INCR');
-  assert.match(plotSvg(sectionOf(run).plots[0]), />calm<.*>freeze<.*>thaw</s);
+  const rowsIn = (name) => rowsOf(run).filter(({ phase }) => phase === name);
+  for (const name of ['freeze', 'own freeze']) {
+    const clients = rowsIn(name).map(({ client }) => client);
+    assert.equal(clients.join(), 'native,Redis,Redis+INCR,typed');
+  }
+  const { toMs, fromMs } = run.phases.find(({ name }) => name === 'own freeze');
+  const duringFreeze = run.samples.filter(
+    ({ client, dueMs }) => client.startsWith('Redis') && fromMs < dueMs && dueMs < toMs,
+  );
+  assert.ok(duringFreeze.length > 0);
+  assert.ok(duringFreeze.every(({ dueMs, waitMs }) => dueMs + waitMs > toMs - 1));
+  assert.match(plotSvg(sectionOf(run).plots[0]), />calm<.*>freeze<.*>thaw<.*>own freeze</s);
 });
 
 test.run();
