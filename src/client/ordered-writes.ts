@@ -87,6 +87,12 @@ const isBadValue = (error: unknown): boolean => {
   return outcome === 'refused' && BAD_VALUE_CODES.includes(code!);
 };
 
+/** Whether a node refused a timestamp, and told the client the time. */
+const hasToldTime = (error: unknown): boolean => {
+  const { outcome, details } = (error ?? {}) as Partial<CoterieError>;
+  return outcome === 'refused' && typeof details?.['now'] === 'number';
+};
+
 /** Returns the number of writes at the start of `queue` that satisfy `matches`. */
 const runLength = (
   queue: readonly Waiting[],
@@ -205,7 +211,10 @@ export class OrderedWrites {
     this.#queues.delete(key);
   }
 
-  /** Sends the last write of `batch` whose value is accepted. Rejects and removes those after it. */
+  /**
+   * Sends the last write of `batch` whose value is accepted. Rejects and removes those after it. If a
+   * node refuses a timestamp that was chosen here, the write is retried once, with the node's time.
+   */
   async #writeLast(
     key: Key,
     batch: Waiting<PlainWrite>[],
@@ -214,6 +223,7 @@ export class OrderedWrites {
   ): Promise<void> {
     const isStrong = read.version !== undefined;
     const isConditional = ({ write }: Waiting): boolean => write.type === 'delete-if-found';
+    let mayRedate = true;
     while (batch.length > 0) {
       const { write, timed } = batch.at(-1)!;
       // The tombstone that was read may be on one replica only, as after an eviction (RULES A28).
@@ -238,8 +248,9 @@ export class OrderedWrites {
         }
         return;
       } catch (error) {
-        if (!isBadValue(error)) throw error;
-        batch.pop()!.reject(error);
+        if (mayRedate && writtenAtMs !== undefined && hasToldTime(error)) mayRedate = false;
+        else if (isBadValue(error)) batch.pop()!.reject(error);
+        else throw error;
       }
     }
   }

@@ -288,14 +288,13 @@ generations('a retried login that an isolated node kept hides no save or regener
   }),
 );
 
-generations('a clock that is set hours ahead fails one login, which corrects it', () =>
+generations('logins succeed and keep their saves after the clock is set hours ahead', () =>
   simulated(async (cluster) => {
     const { clock, create, save } = serverOf(cluster);
     await create('a');
     clock.skewMs += 3 * 3_600_000;
-    await assert.rejects(create('b'), { code: 'BAD_TIMESTAMP' });
-    await create('b');
-    assert.equal(await save('b'), 'ok');
+    await Promise.all(['b', 'c'].map(create));
+    for (const sid of ['b', 'c']) assert.equal(await save(sid), 'ok');
   }),
 );
 
