@@ -84,7 +84,7 @@ const everyKind = ({ addresses }: Load, value: Buffer): readonly Request[] => {
 
 /** Without a deadline, a request that went to a dead leader waits for the server's timeout of 7 s. */
 const ETCD_TRY_MS = 500;
-/** coterie's clients give up after this time too. */
+/** coterie's own client gives up after this time too. */
 const ETCD_TIMEOUT_MS = 5000;
 const ETCD_PAUSE_MS = 50;
 

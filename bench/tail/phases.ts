@@ -239,15 +239,14 @@ const runParts = async (cluster: FilledCluster, plan: Plan): Promise<Run> => {
     const part = await runPart(cluster, { ...plan, only, warm: plan.warm / 4 }, at);
     const prefix = at === VICTIM ? 'own ' : '';
     const phases = part.phases.slice(1).map((phase) => ({ ...phase, name: prefix + phase.name }));
-    const samples = part.samples.filter(({ dueMs }) => dueMs >= phases[0]!.fromMs);
+    const samples = part.samples.filter(({ dueMs }) => dueMs >= part.phases[0]!.toMs);
     run = { ...run, phases: [...run.phases, ...phases], samples: [...run.samples, ...samples] };
   }
   return run;
 };
 
 export const runCoterie = async (plan: Plan): Promise<Run> => {
-  const settings = { COTERIE_STREAMS_BYTES_PER_SECOND_MIN: '0' };
-  const nodeOptions = { redisPorts: await freePorts(3), hasSentinel: true, settings };
+  const nodeOptions = { redisPorts: await freePorts(3), hasSentinel: true };
   const setup = {
     ...plan,
     nodeOptions,

@@ -52,10 +52,13 @@ const unwritableMsOf = (own: ReadonlySet<Sample>, all: readonly Sample[]): numbe
 
 const outcomeOf = ({ isWrite, failure }: Sample): string => (isWrite ? failure!.outcome : 'failed');
 
-/** A request belongs to the phase in which it was due. The last rows are of those between phases. */
+/**
+ * A request belongs to the first phase during which it was due or in flight. The last rows are of
+ * the other requests.
+ */
 export const rowsOf = ({ phases, samples }: Run): readonly Row[] => {
-  const indexOf = ({ dueMs }: Sample): number =>
-    phases.findIndex(({ fromMs, toMs }) => fromMs <= dueMs && dueMs < toMs);
+  const indexOf = ({ dueMs, waitMs }: Sample): number =>
+    phases.findIndex(({ fromMs, toMs }) => fromMs <= dueMs + waitMs && dueMs < toMs);
   const clients = byClient(samples).map(([client, all]) => {
     return { client, all, byPhase: new Map(groupBy(all, indexOf)) };
   });

@@ -31,10 +31,11 @@ const sample = (command, dueMs, waitMs, outcome) => {
   return { client: 'Redis', command, isWrite: command !== 'GET', dueMs, waitMs, failure };
 };
 
-test('a request counts in the phase in which it was due, and none is left out', () => {
+test('a request counts in the first phase that it overlaps, and none is left out', () => {
   const phases = [
     { name: 'calm', fromMs: 0, toMs: 100 },
     { name: 'kill', fromMs: 100, toMs: 200 },
+    { name: 'freeze', fromMs: 300, toMs: 400 },
   ];
   const samples = [
     sample('SET', 99, 5),
@@ -43,13 +44,15 @@ test('a request counts in the phase in which it was due, and none is left out', 
     sample('INCR', 150, 1, 'refused'),
     sample('GET', 170, 1, 'unknown'),
     sample('SET', 200, 10),
+    sample('INCR', 299, 700, 'unknown'),
   ];
-  const [, kill, between] = rowsOf({ phases, samples });
+  const [, kill, freeze, between] = rowsOf({ phases, samples });
   assert.deepEqual(kill.failures, { 'SET unknown': 2, 'INCR refused': 1, 'GET failed': 1 });
   assert.deepEqual(
     [kill.longestMs, kill.p99OfCalm, kill.lastUnknownMs, kill.unwritableMs],
     [500, 100, 30, 100],
   );
+  assert.deepEqual([freeze.longestMs, freeze.failures], [700, { 'INCR unknown': 1 }]);
   assert.deepEqual([between.phase, between.requests], ['between', 1]);
 });
 
