@@ -21,12 +21,8 @@ export const startCluster = async (dir: string, limitMiB: number): Promise<Nodes
     dir,
     redisPorts: await freePorts(NODES),
     settings: SHORT_LIVED_TOMBSTONES,
-    flags: [
-      '--defaults=cache:=evict',
-      `--replica-evict-bytes=${limitMiB}MiB`,
-      '--strong=strong:',
-      '--redis-sentinel',
-    ],
+    hasSentinel: true,
+    flags: ['--defaults=cache:=evict', `--replica-evict-bytes=${limitMiB}MiB`, '--strong=strong:'],
   });
 
 /** Rejects with the command's reasons if the cluster cannot spare a node within five minutes. */

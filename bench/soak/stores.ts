@@ -1,6 +1,6 @@
 /** The requests of the soak's service, through coterie's client and through a Redis client. */
-import { Redis } from 'ioredis';
 import { connect } from '../../src/client/index.ts';
+import { sentinelClientOf } from '../cluster/sentinel.ts';
 
 export type Store = {
   readonly name: string;
@@ -27,20 +27,11 @@ export const nativeStore = (addresses: readonly string[]): Store => {
 
 /** It starts at the first of `urls`, and fails over through Sentinel. */
 export const redisStore = (urls: readonly string[]): Store => {
-  const redis = new Redis({
-    name: 'coterie',
-    sentinels: urls.map((url) => ({
-      host: new URL(url).hostname,
-      port: Number(new URL(url).port),
-    })),
-    sentinelCommandTimeout: 1000,
-    socketTimeout: 6000,
+  const redis = sentinelClientOf(urls, {
     // A resent INCR could count twice. Without a resend, only the timeout ends a lost command.
     autoResendUnfulfilledCommands: false,
     commandTimeout: 10_000,
   });
-  // Restarts close connections. The commands that this fails are counted.
-  redis.on('error', () => undefined);
   return {
     name: 'Redis',
     get: async (key) => (await redis.get(key)) ?? undefined,

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { IOptions } from 'etcd3';
-import { Redis } from 'ioredis';
+import { sentinelClientOf } from '../cluster/sentinel.ts';
 import { CoterieClient } from '../peers/coterie.ts';
 import { clientOf } from '../peers/etcd.ts';
 import { answerQuestions } from '../support/worker.ts';
@@ -37,18 +37,6 @@ const requestOf = (
   const keyOf = (round: number): string => `${client}:${(round + (isWrite ? 0 : KEYS / 2)) % KEYS}`;
   return { client, command, isWrite, send: (round) => send(keyOf(round)) };
 };
-
-/** Has the timeouts that the manual recommends. */
-const sentinelClientOf = (urls: readonly string[]): Redis =>
-  new Redis({
-    name: 'coterie',
-    sentinels: urls.map((url) => ({
-      host: new URL(url).hostname,
-      port: Number(new URL(url).port),
-    })),
-    sentinelCommandTimeout: 1000,
-    socketTimeout: 6000,
-  }).on('error', () => undefined);
 
 const coterieRequests = (
   { addresses, sentinels = [] }: Load,
