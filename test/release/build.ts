@@ -19,6 +19,7 @@ export const RELEASES = [
   '4c79d143',
   '24e217a7',
   'd71fb04f',
+  '9867e283',
 ];
 
 export const releasesFrom = (first) => RELEASES.slice(RELEASES.indexOf(first));
