@@ -81,6 +81,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     measures: 'disk space while values of mixed sizes are overwritten',
     run: () => import('./churn/overwrite.ts'),
   },
+  fragments: {
+    measures: 'what writes cost once deletes have fragmented the data file',
+    run: () => import('./churn/fragments.ts'),
+  },
   chaos: {
     measures: 'whether kills, cuts and full disks lose a write',
     run: () => import('./chaos/main.ts'),

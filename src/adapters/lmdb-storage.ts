@@ -350,8 +350,14 @@ const COPYING = {
 
 const openEnvironment = (path: string, readAhead: boolean, purpose: MapPurpose): Environment => {
   const binary = { keyEncoding: 'binary', encoding: 'binary' } as const;
-  // LMDB documents these options, but its types lack them.
-  const undeclared = { txnStartThreshold: 1, noReadAhead: !readAhead };
+  // LMDB's types lack these options.
+  const undeclared = {
+    txnStartThreshold: 1,
+    noReadAhead: !readAhead,
+    // Each commit merges the free-list entries that stay in memory, by default up to 75,000.
+    // Lowering `maxFreeSpaceToLoad` too would hide free pages from large values, and grow the file.
+    maxFreeSpaceToRetain: 5000,
+  };
   const options = {
     path,
     noSubdir: true,
