@@ -68,6 +68,8 @@ export type GetReply =
       readonly degraded?: true;
       /** The nodes that answered, if fewer than R of them are owners. */
       readonly answered?: readonly NodeId[];
+      /** None of the nodes that answered is a complete owner. */
+      readonly isOwnerless?: boolean;
       /** The nodes that the read of a round has heard. */
       readonly heard?: readonly NodeId[];
     }
@@ -204,7 +206,8 @@ export const getMachine = setup({
       const value = { type: 'value', record: reconciled.record, fastest: fastest!.node } as const;
       const reply = tally.round === undefined ? value : { heard: heardIn(tally), ...value };
       if (!lacksOwners(tally)) return input.ports.reply(input.request, reply);
-      const short = { ...reply, answered: tally.answers.map(({ node }) => node) };
+      const answered = tally.answers.map(({ node }) => node);
+      const short = { ...reply, answered, isOwnerless: fastest!.role !== 'owner' };
       input.ports.reply(input.request, isDegraded(tally) ? { ...short, degraded: true } : short);
     },
     replyFailed: ({ context }) => {

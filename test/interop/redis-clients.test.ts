@@ -223,6 +223,65 @@ clients('rolling-rate-limiter does so with either client, and its window moves o
 });
 
 clients(
+  'all these limiters count on the side of a network partition that has no owner',
+  async () => {
+    const split = await startNodes(5, FAULTS);
+    closers.push(split.end);
+    const [node, , ...others] = split.nodes;
+    for (const near of split.nodes.slice(0, 2)) {
+      for (const { id: peer } of others)
+        await near.client().admin('fault.apply', { fault: { type: 'cut', peer } });
+    }
+    const [io, redis] = [ioredis(node), await nodeRedis(node)];
+    const isRefused = (key) => io.setnx(key, 1).then(() => io.del(key).then(() => false), Boolean);
+    await eventually('a network partition', () =>
+      node.status().nodes.every(({ health }, at) => (health === 'down') === at >= 2),
+    );
+    /** Returns a name whose key under `prefix` has all its owners on the other side. */
+    const ownerless = async (prefix) => {
+      for (let at = 0; at < 500; at++) if (await isRefused(`${prefix}${at}`)) return `${at}`;
+      assert.fail('no key has all its owners on the other side');
+    };
+    const passed = async (allow) => {
+      const answers = [];
+      for (let at = 0; at < 5; at++) answers.push(await allow());
+      assert.deepEqual(answers, [true, true, true, false, false]);
+    };
+
+    const store = new (required('rate-limit-redis').RedisStore)({
+      sendCommand: (...words) => redis.sendCommand(words),
+    });
+    await store.init({ windowMs: HOUR_MS });
+    const visitor = await ownerless('rl:');
+    await passed(async () => (await store.increment(visitor)).totalHits <= 3);
+
+    const { RateLimiterRedis } = required('rate-limiter-flexible');
+    const flexible = new RateLimiterRedis({ storeClient: io, points: 3, duration: 3600 });
+    const user = await ownerless('rlflx:');
+    const hasPoints = (error) => (error instanceof Error ? Promise.reject(error) : false);
+    await passed(() => flexible.consume(user).then(Boolean, hasPoints));
+
+    const id = await ownerless('limit:');
+    const options = { driver: 'redis', db: io, duration: HOUR_MS, max: 3, id: () => id };
+    const koa = new (required('koa'))().use(required('koa-ratelimit')(options));
+    const url = await serve(koa.use((context) => (context.body = 'ok')));
+    await passed(async () => ({ 200: true, 429: false })[(await fetch(url)).status]);
+
+    const { RedisRateLimiter } = required('rolling-rate-limiter');
+    const terms = { namespace: 'roll:', interval: HOUR_MS, maxInInterval: 3 };
+    const rolling = new RedisRateLimiter({ client: io, ...terms });
+    const roller = await ownerless('roll:');
+    await passed(async () => !(await rolling.limit(roller)));
+
+    const key = `multi:${await ownerless('multi:')}`;
+    await passed(async () => (await io.multi().incr(key).expire(key, 60, 'NX').exec())[0][1] <= 3);
+
+    const rate = `rate:${await ownerless('rate:')}`;
+    await passed(async () => (await node.client().increment(rate, 1, { ttlMs: HOUR_MS })) <= 3);
+  },
+);
+
+clients(
   'the Semaphore of redis-semaphore admits exactly its count, on a strong prefix',
   async () => {
     await cluster.makeStrong('semaphore:');

@@ -147,10 +147,17 @@ export class Draft {
 
   /** Call after each operation. */
   applyDefaultTtl(): void {
-    const { defaultTtlMs } = this.#write;
-    if (defaultTtlMs === undefined || this.#state === this.#before) return;
-    const isUnset = this.#state.expiries.length === 0 && this.expiresAt === Infinity;
-    if (isUnset) this.expire(this.nowMs + defaultTtlMs);
+    if (this.#awaitsDefaultTtl) this.expire(this.nowMs + this.#write.defaultTtlMs!);
+  }
+
+  /** Whether the key exists, and neither has an expiry nor is about to get the default. */
+  get isPermanent(): boolean {
+    return this.type !== 'none' && this.expiresAt === Infinity && !this.#awaitsDefaultTtl;
+  }
+
+  get #awaitsDefaultTtl(): boolean {
+    if (this.#write.defaultTtlMs === undefined || !this.isChanged) return false;
+    return this.#state.expiries.length === 0 && this.expiresAt === Infinity;
   }
 
   /** Does in slices what the next command would otherwise do at once. */

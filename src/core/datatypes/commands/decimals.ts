@@ -5,7 +5,7 @@
 import { byteString, bytesOfString } from '../../base/ids.ts';
 import { DECIMAL, INFINITE } from '../floats.ts';
 import { CommandError } from '../results.ts';
-import { NO_FLOAT, writing } from './spec.ts';
+import { NO_FLOAT, rewriting } from './spec.ts';
 import type { CommandSpecs } from './spec.ts';
 
 /** A multiple of 10^−17. */
@@ -43,12 +43,12 @@ const sumOf = (a: Decimal, b: Decimal): Uint8Array => {
 };
 
 export const DECIMAL_COMMANDS: CommandSpecs = {
-  incrbyfloat: writing(1, (draft, [amount]) => {
+  incrbyfloat: rewriting(1, (draft, [amount]) => {
     const sum = sumOf(decimalOf(draft.string()), decimalOf(amount));
     draft.setString(sum, 'keep');
     return sum;
   }),
-  hincrbyfloat: writing(2, function* (draft, [field, amount]) {
+  hincrbyfloat: rewriting(2, function* (draft, [field, amount]) {
     const [name, by] = [byteString(field!), decimalOf(amount)];
     if (by === 'infinite') throw new CommandError('ERR value is NaN or Infinity');
     const sum = sumOf(decimalOf(draft.field(name), 'ERR hash value is not a float'), by);

@@ -32,6 +32,7 @@ export const KEY_VERSION_SPEC: CommandSpec = {
   argsMax: 1,
   isWrite: false,
   isLookup: true,
+  needsOwner: (args) => args.length > 0,
   run: (draft, [expected], environment) => {
     const version = versionOf(draft, environment);
     if (expected !== undefined) return version === byteString(expected) ? OK : CHANGED;

@@ -25,6 +25,8 @@ import type { Args, CommandSpec, CommandSpecs } from './spec.ts';
 type Flags = ReadonlySet<string>;
 
 const FLAGS: Flags = new Set(['nx', 'xx', 'gt', 'lt', 'ch', 'incr']);
+/** These flags exclude each other, and each may keep a member's present score. */
+const KEEPING_FLAGS: readonly string[] = ['nx', 'gt', 'lt'];
 
 /** Rejects a number that overflows or underflows a float. */
 const scoreIn = (arg: Uint8Array): number => {
@@ -40,7 +42,7 @@ const checkFlags = (flags: Flags, pairs: number): void => {
   if (flags.has('nx') && flags.has('xx')) {
     throw new CommandError('ERR XX and NX options at the same time are not compatible');
   }
-  if (['nx', 'gt', 'lt'].filter((flag) => flags.has(flag)).length > 1) {
+  if (KEEPING_FLAGS.filter((flag) => flags.has(flag)).length > 1) {
     throw new CommandError('ERR GT, LT, and/or NX options at the same time are not compatible');
   }
   if (flags.has('incr') && pairs > 1) {
@@ -83,12 +85,16 @@ function* setScores(draft: Draft, flags: Flags, pairs: readonly Scored[]): Slice
   return BigInt(count);
 }
 
-function* add(draft: Draft, args: Args, flags: Set<string>): Slices<Result> {
-  let first = 0;
-  while (first < args.length && FLAGS.has(optionOf(args[first]!)))
-    flags.add(optionOf(args[first++]!));
-  checkFlags(flags, (args.length - first) / 2);
-  const words = args.slice(first);
+const leadingFlagsOf = (args: Args): readonly string[] => {
+  const count = args.findIndex((arg) => !FLAGS.has(optionOf(arg)));
+  return args.slice(0, count < 0 ? args.length : count).map(optionOf);
+};
+
+function* add(draft: Draft, args: Args, implied: readonly string[]): Slices<Result> {
+  const given = leadingFlagsOf(args);
+  const flags = new Set([...implied, ...given]);
+  const words = args.slice(given.length);
+  checkFlags(flags, words.length / 2);
   const pairs: Scored[] = [];
   yield* eachOf(
     words,
@@ -137,7 +143,10 @@ export const SORTED_SET_COMMANDS: CommandSpecs = {
   zrank: ranking('zrank'),
   zrevrank: ranking('zrevrank'),
   zscan: reading({ atLeast: 1 }, (draft, args) => scanned(draft, args, 'sorted-set')),
-  zadd: writing({ atLeast: 2 }, (draft, args) => add(draft, args, new Set())),
-  zincrby: writing(2, (draft, args) => add(draft, args, new Set(['incr']))),
+  zadd: {
+    ...writing({ atLeast: 2 }, (draft, args) => add(draft, args, [])),
+    needsOwner: (args) => leadingFlagsOf(args).some((flag) => KEEPING_FLAGS.includes(flag)),
+  },
+  zincrby: writing(2, (draft, args) => add(draft, args, ['incr'])),
   zrem: writing({ atLeast: 1 }, remove),
 };
