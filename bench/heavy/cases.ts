@@ -5,6 +5,7 @@ import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Redis } from 'ioredis';
 import { connect } from '../../src/client/index.ts';
+import type { Client } from '../../src/client/index.ts';
 import type { Nodes } from '../cluster/nodes.ts';
 import { encoded } from '../pubsub/fan-out.ts';
 import { untilCopiesAgree } from '../support/copies.ts';
@@ -128,6 +129,27 @@ const largestWrite =
     };
   };
 
+/** Each client reads ten values in sequence, through the first node. */
+const largeGets =
+  (clients: number, bytes: number): Case['prepare'] =>
+  async ({ nodes }) => {
+    const keys = times(100, nameOf);
+    const connected = (): Client =>
+      connect(nodes.addresses[0]!, {
+        addresses: 'given',
+        coordination: 'server',
+        timeoutMs: 60_000,
+      });
+    await using writer = connected();
+    for (const key of keys) await writer.set(key, new Uint8Array(bytes));
+    const read = async (first: number): Promise<void> => {
+      await using db = connected();
+      for (let at = first; at < first + 10; at++)
+        equal((await db.get(keys[at % keys.length]!)).values[0]?.length, bytes);
+    };
+    return { run: () => Promise.all(times(clients, read)) };
+  };
+
 /** Cuts or heals the links of the third node. */
 const setLinks = async ({ addresses }: Nodes, type: 'cut' | 'heal'): Promise<void> => {
   await using db = connect(addresses[2]!, { addresses: 'given' });
@@ -142,6 +164,7 @@ export const CASES: readonly Case[] = [
       return pipelined(cluster, 16, ['HGETALL', 'key'], times(LARGE, field).flat().map(String));
     },
   },
+  { name: '3,000 gets of 1 MiB from 300 clients', prepare: largeGets(300, 2 ** 20) },
   { name: 'three SINTERCARDs of 12 sets of 100,000', prepare: intersection(12, 12, 3) },
   { name: '1 MB to 1,000 subscribers that read late', prepare: fanOut(1000, 1, 1e6, 1000) },
   { name: '300 messages of 5 kB to 4,000 subscribers', prepare: fanOut(4000, 300, 5000, 0) },

@@ -53,6 +53,23 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     story: ['test/sim/stories', 'a hint stays until its delivery'],
     invariant: 'convergence',
   },
+  // Seeds do not judge the conditions of operations, which may have two winners in any fault.
+  {
+    name: 'a SET NX that takes an unread key for an absent one (T1)',
+    changes: [['src/core/datatypes/operation', 'environment.isOwnerless === true', 'false']],
+    story: ['test/sim/ownerless-stories', 'could replace a stored value'],
+  },
+  {
+    name: 'a SET NX that does not wait for a new owner (T1)',
+    changes: [['src/node/features/operations/key-rounds', 'pauseMs > 0 &&', 'false &&']],
+    story: ['test/sim/ownerless-stories', 'the first SET NX of a new cluster'],
+  },
+  // Seeds do not measure the memory of a process.
+  {
+    name: 'gets that wait with their large records (A20)',
+    changes: [['src/node/requests/coordinator/record-viewer', '!queue.isFull', 'true']],
+    story: ['test/sim/large-get-stories', 'waiting gets hold only a few'],
+  },
   // R owners must miss the renewal while another holds it, which is rare.
   {
     name: 'a round that removes an expired key after R answers (T1)',

@@ -28,6 +28,7 @@ import type {
   ValueReply,
 } from '../../../wire/client-messages.ts';
 import type { FailedReply } from '../../../wire/peer-messages.ts';
+import type { Decided } from '../../../wire/strong-messages.ts';
 import { failedReply } from '../../../wire/reply-codec.ts';
 import type { NodeBasics } from '../../runtime/capability/capability.ts';
 import type { Answer } from '../../runtime/capability/client-requests.ts';
@@ -52,7 +53,7 @@ import type { StrongWork } from './strong-work.ts';
 
 export type ClientsDependencies = Pick<
   NodeBasics,
-  'self' | 'config' | 'clock' | 'trace' | 'turns'
+  'self' | 'config' | 'clock' | 'state' | 'trace' | 'turns'
 > & {
   readonly clocks: Pick<PeerClocks, 'nowMs' | 'agreedMs'>;
   readonly replica: Pick<Replica, 'contexts'>;
@@ -62,6 +63,10 @@ export type ClientsDependencies = Pick<
   readonly requests: StrongRequests;
   readonly work: StrongWork;
 };
+
+type StateOutcome = Extract<Outcome, { readonly type: 'state' }>;
+
+const stateIn = ({ outcome }: Decided): StateOutcome['state'] => (outcome as StateOutcome).state;
 
 const ABSENT: Seen = { version: 0, hasValue: false };
 
@@ -102,9 +107,9 @@ export class StrongClients {
   get(shard: ShardId, get: GetRequest, deadline: Deadline, answer: Answer): void {
     const { self, replica } = this.#dependencies;
     const { key, typed } = get;
-    this.#reads.read({ shard, key }, { type: 'get' }, deadline, (reply) => {
+    const hear: Hear = (reply) => {
       if (reply.type === 'failed') return answer(reply);
-      const { state } = reply.outcome as Extract<Outcome, { readonly type: 'state' }>;
+      const state = stateIn(reply);
       const { version, value } = state;
       const show = ({ values, content }: View): void => {
         if (content !== undefined && content.type !== 'counter' && typed !== true) {
@@ -128,6 +133,12 @@ export class StrongClients {
       this.#viewer.show({ rows: [{ key, record }], mode: 'last-write-wins', nowMs: 0 }, (views) =>
         'type' in views ? answer(views) : show(views[0]!),
       );
+    };
+    this.#viewer.read<Decided>({
+      deadline,
+      read: (heard) => this.#reads.read({ shard, key }, { type: 'get' }, deadline, heard),
+      recordsIn: (reply) => [recordOfState(stateIn(reply))],
+      hear,
     });
   }
 
