@@ -225,7 +225,7 @@ clients('rolling-rate-limiter does so with either client, and its window moves o
 clients(
   'all these limiters count on the side of a network partition that has no owner',
   async () => {
-    const split = await startNodes(5, FAULTS);
+    const split = await startNodes(5, { ...FAULTS, config: { suspicion: {} } });
     closers.push(split.end);
     const [node, , ...others] = split.nodes;
     for (const near of split.nodes.slice(0, 2)) {
@@ -234,9 +234,10 @@ clients(
     }
     const [io, redis] = [ioredis(node), await nodeRedis(node)];
     const isRefused = (key) => io.setnx(key, 1).then(() => io.del(key).then(() => false), Boolean);
-    await eventually('a network partition', () =>
-      node.status().nodes.every(({ health }, at) => (health === 'down') === at >= 2),
-    );
+    await eventually('a network partition', () => {
+      const down = node.status().nodes.filter(({ health }) => health === 'down');
+      return down.length === others.length;
+    });
     /** Returns a name whose key under `prefix` has all its owners on the other side. */
     const ownerless = async (prefix) => {
       for (let at = 0; at < 500; at++) if (await isRefused(`${prefix}${at}`)) return `${at}`;

@@ -208,7 +208,7 @@ stories('every SET NX succeeds during a join with N = 1', () => {
   for (let seed = 1; seed <= 4; seed++) {
     const { world, run } = typed({ seed, nodes: 3, founders: 2, n: 1 });
     // A node with nothing to copy steps in before the others' failure detectors know it.
-    for (let at = 0; seed % 2 === 0 && at < 200; at++)
+    for (let at = 0; at < 200 * (seed % 2); at++)
       run(0, 'set old', { key: keyOfText(`old${at}`) }, 10);
     world.usualNetwork = { ...world.usualNetwork, delayMs: [5, 20] };
     const [{ node }, , { id }] = world.hosts;
