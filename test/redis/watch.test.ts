@@ -45,7 +45,8 @@ const outcomesOf = (script) => {
     assert.deepEqual(client.heard(), Array(watched.length).fill('+OK'), step);
     for (const command of ['MULTI', ...written.map((key) => `SET ${key} v`)]) run(command);
     const [requests, reply] = [run('EXEC'), client.heard().at(-1)];
-    if (Array.isArray(reply)) return `guards ${/(\w+).*: keyversion/.exec(requests[0])?.[1]}`;
+    const guarded = /(\w+).*: keyversion/.exec(requests[0])?.[1];
+    if (Array.isArray(reply)) return guarded === undefined ? 'unguarded' : `guards ${guarded}`;
     assert.deepEqual(requests, [], step);
     return reply === NIL_EXEC ? 'nil' : reply.slice(1);
   });
@@ -116,47 +117,46 @@ watch('an old watch makes EXEC nil', () => {
   assert.deepEqual([client.heard().at(-1), asked.length], [NIL_EXEC, 0]);
 });
 
-watch('a later WATCH of several keys is an error, and the first key stays guarded', () => {
-  const { client, texts } = watching();
-  client.send('WATCH k k', 'WATCH k a', 'WATCH a b', 'MULTI', 'EXEC');
-  assert.deepEqual(client.heard(), ['+OK', '-ERR', '-ERR', '+OK']);
-  assert.deepEqual(texts(), ['k: keyversion']);
+watch('a later WATCH of several keys is an error, and EXEC runs nothing', () => {
+  for (const keys of ['k a', 'a b', ['k', '']]) {
+    const { client, asked } = watching();
+    client.send('WATCH k k', Array.isArray(keys) ? ['WATCH', ...keys] : `WATCH ${keys}`, ...WRITE);
+    assert.deepEqual([client.heard(), asked], [['+OK', '-ERR', '+OK', '+QUEUED', NIL_EXEC], []]);
+  }
 });
 
 const SCRIPTS = {
   'after a forgotten WATCH, EXEC is nil, and its retry commits': {
     'WATCH a | b > b | b > b': ['nil', 'guards b'],
+    'WATCH a | b > c | b > c': ['nil', 'guards b'],
+    'WATCH a | b > a | b > a': ['nil', 'guards b'],
+    'WATCH a | b > | b >': ['nil', 'guards b'],
+    'WATCH a | > c | WATCH a | WATCH b | > c | > c': ['guards a', 'nil', 'unguarded'],
     'WATCH a | WATCH b | c > c d | c > c d': ['nil', 'guards c'],
     'WATCH a | WATCH b | a > a | a > a': ['nil', 'guards a'],
-    'WATCH a | b > b | b > b | WATCH a | b > b': ['nil', 'guards b', 'nil'],
     'WATCH a | SELECT 1 | a > a | a > a': ['nil', 'guards a'],
+    'WATCH a x | b > b | b > b': ['nil', 'guards b'],
     'WATCH a x | WATCH a | b > b | b > b': ['nil', 'guards b'],
+    'WATCH old | WATCH a b | > a | WATCH a b | > a b': ['nil', 'guards a'],
+    'WATCH old x | WATCH a b | > a | WATCH a b | > a b': ['nil', 'guards a'],
   },
-  'a transaction that names an earlier watched key, or not the last, is CROSSSLOT': {
+  'a transaction that names two watched keys is CROSSSLOT': {
     'a b > a b | b > b': ['CROSSSLOT', 'guards b'],
-    'a b > a': ['CROSSSLOT'],
-    'a b > c': ['CROSSSLOT'],
-    'a b >': ['CROSSSLOT'],
     'a b c > b c': ['CROSSSLOT'],
-    'a b a > b': ['CROSSSLOT'],
-    'a b a > c': ['CROSSSLOT'],
-    'WATCH a | WATCH b | SELECT 1 | > b': ['CROSSSLOT'],
+    'WATCH old | WATCH a b | > a b': ['CROSSSLOT'],
+    'a b a > a a': ['nil'],
+    'WATCH a | WATCH b | SELECT 1 | > a b': ['nil'],
   },
-  'a retry that watches two keys again is CROSSSLOT': {
-    'a b > b | a b > b': ['nil', 'CROSSSLOT'],
-    'a b > b | a c > c': ['nil', 'CROSSSLOT'],
-    'a b > b | UNWATCH | MULTI | EXEC | a a b > b': ['nil', 'CROSSSLOT'],
-    'WATCH x | a b > b | a b > b | a b > b': ['nil', 'nil', 'CROSSSLOT'],
+  'the third EXEC in a row with the same watched keys is CROSSSLOT': {
+    'a b > b | a b > b | a b > b | a b > b': ['nil', 'nil', 'CROSSSLOT', 'CROSSSLOT'],
+    'a b a > a | b a > c | UNWATCH | RESET | a b >': ['nil', 'nil', 'CROSSSLOT'],
+    'WATCH x | a b > b | a b > b | a b > b | a b > b': ['nil', 'nil', 'nil', 'CROSSSLOT'],
   },
-  'only the first WATCH after a nil counts as its retry': {
-    'a b > b | a > a | a b > b': ['nil', 'guards a', 'nil'],
-    'a b > b | WATCH a | UNWATCH | a b > b': ['nil', 'nil'],
-    'a b > b | c a b > b': ['nil', 'nil'],
-    'a b > b | RESET | a b > b': ['nil', 'nil'],
-    'a b > a | a b > b': ['CROSSSLOT', 'nil'],
-  },
-  'a retry may forget its own WATCH, if its key was both the first and the last': {
-    'WATCH a | WATCH b | a > a | WATCH a | b > b | b > b': ['nil', 'nil', 'guards b'],
+  'an EXEC with other watched keys, or with none, restarts that count': {
+    'a b > b | a b > b | a c > b | a b > b': ['nil', 'nil', 'nil', 'nil'],
+    'a b > b | a b > b | a b c > b | a b > b': ['nil', 'nil', 'nil', 'nil'],
+    'a b > b | a b > b | b > b | a b > b': ['nil', 'nil', 'guards b', 'nil'],
+    'a b > b | a b > b | > b | a b > b': ['nil', 'nil', 'unguarded', 'nil'],
   },
   'UNWATCH and DISCARD forget all keys': {
     'WATCH a | WATCH b | UNWATCH | a > a b': ['guards a'],
@@ -174,10 +174,10 @@ for (const [name, scripts] of Object.entries(SCRIPTS)) {
 watch('a connection remembers few keys, and commits nothing beyond them', () => {
   const many = Array.from({ length: 100 }, (_, at) => `k${at}`).join(' ');
   assert.deepEqual(outcomesOf(`${many} > k99 | k99 > k99`), ['nil', 'guards k99']);
-  assert.deepEqual(outcomesOf(`${many} > k98 k99 | ${many} > k98 k99`), ['nil', 'CROSSSLOT']);
+  const thrice = (step) => outcomesOf([step, step, step].join(' | '));
+  assert.deepEqual(thrice(`${many} > k98 k99`), ['nil', 'nil', 'CROSSSLOT']);
   withKnobs({ 'redis.watchLaterKeysMax': 0 }, () => {
-    assert.deepEqual(outcomesOf('a b c > b c | a b c > b c'), ['nil', 'CROSSSLOT']);
-    assert.deepEqual(outcomesOf('a b > a b | a b c > b'), ['CROSSSLOT', 'CROSSSLOT']);
+    assert.deepEqual(thrice('a b > a b'), ['nil', 'nil', 'CROSSSLOT']);
   });
 });
 
@@ -193,7 +193,7 @@ watch('an invalid second key is an error, and EXEC runs nothing', () => {
   for (const name of ['', 'x'.repeat(1025)]) {
     const { client, asked } = watching();
     client.send(['WATCH', name], ...WRITE);
-    assert.deepEqual([client.heard(), asked], [['-ERR', '+OK', '+QUEUED', '-CROSSSLOT'], []]);
+    assert.deepEqual([client.heard(), asked], [['-ERR', '+OK', '+QUEUED', NIL_EXEC], []]);
   }
 });
 
@@ -203,7 +203,7 @@ watch('a denied second key is an error, and EXEC runs nothing', () => {
   client.send('AUTH t', 'WATCH k');
   asked.pop().answer(V1);
   client.send('WATCH secret', ...WRITE);
-  assert.deepEqual(client.heard(), ['+OK', '+OK', '-NOPERM', '+OK', '+QUEUED', '-CROSSSLOT']);
+  assert.deepEqual(client.heard(), ['+OK', '+OK', '-NOPERM', '+OK', '+QUEUED', NIL_EXEC]);
   assert.deepEqual(asked, []);
 });
 
@@ -222,18 +222,36 @@ watch('a WATCH of several keys guards the first, but no transaction that comes m
 });
 
 watch('a client that ignores the error of such a WATCH stays guarded', () => {
-  for (const [next, results, expected] of [
-    ['GET k', [V1, null], 'k: keyversion set'],
-    ['WATCH b', [V1], 'b: keyversion'],
+  for (const [commands, expected] of [
+    [['GET k'], ['k: keyversion set']],
+    [['WATCH k'], ['k: keyversion set']],
+    [['WATCH b'], []],
+    [['WATCH b c', 'GET b'], []],
   ]) {
     const { client, asked, time, texts } = portWith();
     client.send('WATCH k a');
     asked.pop().answer(V1);
-    client.send(next);
-    asked.pop().answer(...results);
+    client.send(...commands);
+    asked.pop()?.answer(V1, null);
     time.advance(4000);
     client.send(...WRITE);
-    assert.deepEqual(texts(), [expected]);
+    assert.deepEqual(texts(), expected, commands.join());
+  }
+});
+
+watch('the time of a WATCH of several keys counts from the last of them', () => {
+  for (const [pauseMs, expected] of [
+    [2000, []],
+    [4000, ['k: set']],
+  ]) {
+    const { client, asked, time, texts } = portWith();
+    client.send('WATCH k a');
+    asked.pop().answer(V1);
+    time.advance(2000);
+    client.send('WATCH b c');
+    time.advance(pauseMs);
+    client.send(...WRITE);
+    assert.deepEqual(texts(), expected);
   }
 });
 
