@@ -76,6 +76,17 @@ stories('in a pause of 150 ms, gets take 20 ms for 20 kB, and 80 ms for 500 kB',
   }
 });
 
+stories('a detour is not delayed, since it has no first request to wait for', () =>
+  withClient(3, async ({ world, timed }) => {
+    const usualMs = await timed('large');
+    world.hosts[0].clock.pause(1000);
+    // The first get is hedged, and the others take a detour.
+    await timed('small');
+    const times = [await timed('large'), await timed('large')];
+    assert.ok(Math.max(...times) <= usualMs + 5, `${times} ms, and usually ${usualMs}`);
+  }),
+);
+
 /** A raw connection to a node that holds one value of `bytes`. */
 const withConnection = (bytes, config, story) => {
   const testbed = new Testbed(1, { nodes: 3, slowdown: 1, config });

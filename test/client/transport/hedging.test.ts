@@ -66,8 +66,8 @@ hedging('a spare is opened after 20 requests, and carries nothing without faults
 hedging('a hedged get is strict, names the silent node, and cancels the loser', async () => {
   const { a, b, silence } = await warm();
   assert.equal(await silence(), 'from b');
-  const { strict, degraded, hedge } = last(b);
-  assert.deepEqual([strict, degraded, hedge], [true, undefined, 'a']);
+  const { strict, degraded, hedge, detour } = last(b);
+  assert.deepEqual([strict, degraded, hedge, detour], [true, undefined, 'a', undefined]);
   assert.deepEqual(typesOf(a), ['get', 'cancel']);
 });
 
@@ -79,6 +79,7 @@ hedging('requests avoid the silent node until it answers, and the client stays',
   for (let i = 0; i < 50; i++) {
     const request = i % 2 === 0 ? client.get('k') : client.put('k', 'v');
     assert.deepEqual([last(b).hedge, last(b).strict], ['a', i % 2 === 0]);
+    assert.equal(last(b).detour, i % 2 === 0 || undefined);
     answer(b, i % 2 === 0 ? value() : APPLIED);
     await request;
   }
@@ -206,7 +207,7 @@ hedging('a silent detour is hedged to the avoided node, which may resume first',
   await silence();
   const reading = client.get('k');
   await clock.advance(5);
-  assert.equal(last(a).hedge, 'b');
+  assert.deepEqual([last(a).hedge, last(a).detour], ['b', undefined]);
   answer(a, value('from a'));
   assert.equal((await reading).text(), 'from a');
 });
