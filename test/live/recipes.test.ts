@@ -129,7 +129,7 @@ const moduleOf = (title, at, { attemptMs = 60_000 } = {}) => {
   const source = declared
     .replace('ATTEMPT_MS = 60_000', `ATTEMPT_MS = ${attemptMs}`)
     .replaceAll(/^(?=const |(?:async )?function)/gm, 'export ')
-    .replaceAll(/'ws:.*?'/g, `'${cluster.urls[at % 3]}', ${options}`);
+    .replaceAll(/'ws:.*?'(?:, \{(.*?)\})?/g, `'${cluster.urls[at % 3]}', { ...${options}, $1 }`);
   writeFileSync(file, transformSync(source, { loader: 'ts' }).code);
   return pathToFileURL(file).href;
 };

@@ -3,6 +3,7 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { parseClientAddress } from '../../core/input/addresses.ts';
 import { parseList } from '../../core/input/words.ts';
 import type { Digest } from '../../ports/digest.ts';
+import { keyOf } from '../calls/inputs.ts';
 import { checkConnectOptions } from '../calls/option-checks.ts';
 import type { ConnectOptions } from '../calls/options.ts';
 import { Events } from '../transport/events.ts';
@@ -56,6 +57,7 @@ export const connectOn = (
     addresses: known,
     cluster,
     node,
+    strong = [],
     ...options
   } = given;
   if (node !== undefined && (known !== 'given' || (coordination ?? 'server') !== 'server')) {
@@ -71,7 +73,7 @@ export const connectOn = (
   const token = typeof source === 'function' ? new Tokens(sourceOf(source), clock) : source;
   const tokens = token instanceof Tokens ? token : undefined;
   const asked = { ...options, name, token, queueMax, pingEveryMs, addresses: known, cluster, node };
-  const common = { sockets, ...parts, ...asked };
+  const common = { sockets, strong: strong.map(keyOf), ...parts, ...asked };
   // A signed token has dots, and its subject would be charged for each hedge.
   const isSigned = tokens !== undefined || (typeof token === 'string' && token.includes('.'));
   const hedges = hedging && !isSigned && options.retriesMax !== 0;

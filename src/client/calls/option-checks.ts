@@ -60,8 +60,17 @@ const OF_CLIENTS: Readonly<Record<keyof ClientOptions, Expected>> = {
   drainMs: number(0, DELAY_MS_MAX),
 };
 
-const OF_CONNECT: Readonly<Record<keyof ConnectOptions, Expected>> = {
+const OF_LOCAL_CLIENTS: Readonly<Record<keyof LocalClientOptions, Expected>> = {
   name: TEXT,
+  strong: [
+    'a list of prefixes that are not empty',
+    (value) =>
+      Array.isArray(value) && [...value].every((each) => TEXT_OR_BYTES[1](each) && each.length > 0),
+  ],
+  ...OF_CLIENTS,
+};
+
+const OF_CONNECT: Readonly<Record<keyof ConnectOptions, Expected>> = {
   token: [
     'text, or a function that fetches it',
     (value) => /^(string|function)$/.test(typeof value),
@@ -72,7 +81,7 @@ const OF_CONNECT: Readonly<Record<keyof ConnectOptions, Expected>> = {
   addresses: oneOf('learnt', 'given'),
   cluster: TEXT,
   node: TEXT,
-  ...OF_CLIENTS,
+  ...OF_LOCAL_CLIENTS,
 };
 
 /** Of all operations: one that an operation does not use does no harm. */
@@ -211,7 +220,7 @@ export const localOptionsOf = (given: unknown): LocalClientOptions => {
   if (typeof given !== 'object' || given === null) return {};
   if (Object.getPrototypeOf(Object.getPrototypeOf(given) ?? given) !== null) return {};
   const options = Object.fromEntries(
-    Object.entries(given).filter(([name]) => name === 'name' || Object.hasOwn(OF_CLIENTS, name)),
+    Object.entries(given).filter(([name]) => Object.hasOwn(OF_LOCAL_CLIENTS, name)),
   );
   checkConnectOptions(options);
   return options;

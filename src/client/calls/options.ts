@@ -192,7 +192,7 @@ export type ClientOptions = {
 };
 
 /** The options of `connect` that apply to `node.client()`. */
-export type LocalClientOptions = ClientOptions & Pick<ConnectOptions, 'name'>;
+export type LocalClientOptions = ClientOptions & Pick<ConnectOptions, 'name' | 'strong'>;
 
 export type ConnectOptions = ClientOptions & {
   /** This program's name in the nodes' logs. */
@@ -202,6 +202,11 @@ export type ConnectOptions = ClientOptions & {
    * before that expires. If it fails, the old token stays. If it gives none, requests are refused.
    */
   readonly token?: string | FetchToken | undefined;
+  /**
+   * Prefixes that the program needs to be strong. No call goes to a node on which one is not, and
+   * calls fail with BAD_ARGUMENT once every node has been tried.
+   */
+  readonly strong?: readonly KeyPart[] | undefined;
   /** How many requests may wait for a node, or for room on the connection. */
   readonly queueMax?: number | undefined;
   /**

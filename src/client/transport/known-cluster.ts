@@ -2,25 +2,32 @@
  * Checks who answers at an address. A client belongs to the first cluster that welcomes it: after a
  * failover, a node of another cluster may be listening where one of its own used to be.
  */
+import type { Key } from '../../core/base/ids.ts';
 import type { WelcomeReply } from '../../wire/client-messages.ts';
+import { whyNotStrong } from './required-strong.ts';
 
 /** Why a node is not the one that was meant. */
 export type Mismatch = {
   readonly reason: string;
   /** The node and the cluster that answered; `cluster` is empty if that node has none yet. */
   readonly found: Pick<WelcomeReply, 'node' | 'cluster'>;
+  /** It is the right node, but a required prefix is not strong there. */
+  readonly lacksStrong?: true;
 };
 
 export class KnownCluster {
   #id: string;
+  readonly #strong: readonly Key[];
 
-  /** Without `id`, the first node that names a cluster decides. */
-  constructor(id = '') {
+  /** Without `id`, the first node that names a cluster decides. `strong` are required prefixes. */
+  constructor(id = '', strong: readonly Key[] = []) {
     this.#id = id;
+    this.#strong = strong;
   }
 
   /** Returns undefined if the node may be used. `meant` is the node expected at this address. */
-  check({ node, cluster }: WelcomeReply, meant: string | undefined): Mismatch | undefined {
+  check(welcome: WelcomeReply, meant: string | undefined): Mismatch | undefined {
+    const { node, cluster } = welcome;
     const mismatch = (reason: string): Mismatch => ({ reason, found: { node, cluster } });
     if (this.#id !== '' && cluster !== '' && cluster !== this.#id) {
       return mismatch(`${node} runs in another cluster, ${cluster}, not in ${this.#id}`);
@@ -28,9 +35,11 @@ export class KnownCluster {
     if (meant !== undefined && node !== meant)
       return mismatch(`this address belongs to node ${node}, not to ${meant}`);
     // A node without a cluster could join a different one while the connection is open.
-    if (this.#id !== '' && cluster === '' && meant === undefined) {
-      return mismatch(`${node} is in no cluster yet`);
-    }
+    const needsCluster = this.#strong.length > 0 || (this.#id !== '' && meant === undefined);
+    if (cluster === '' && needsCluster) return mismatch(`${node} is in no cluster yet`);
+    // A prefix stays strong, so one check holds for the whole connection.
+    const notStrong = whyNotStrong(this.#strong, welcome);
+    if (notStrong !== undefined) return { lacksStrong: true, ...mismatch(notStrong) };
     this.#id ||= cluster;
     return undefined;
   }
