@@ -16,7 +16,6 @@ import { LocalTraffic, localIdentity } from '../node/clients/client-api/local-tr
 import type { Node } from '../node/node.ts';
 import { failed, stateRefusal } from '../node/requests/coordinator/refusals.ts';
 import type { Clock } from '../ports/clock.ts';
-import type { ClientHandler } from '../wire/client-messages.ts';
 import type { LocalStop } from './local-stop.ts';
 
 /** Returns a function that makes such clients. Call it before the node starts. */
@@ -38,10 +37,10 @@ export const localClientsOf = (node: Node, stop: LocalStop): ((options?: unknown
 };
 
 /** Returns the handler of `node`, which refuses every request until `prefixes` are strong. */
-const requiringStrong = (node: Node, prefixes: readonly Key[]): ClientHandler => {
+const requiringStrong = (node: Node, prefixes: readonly Key[]): Node['handler'] => {
   const { handler } = node;
   let areStrong = prefixes.length === 0;
-  const handle: ClientHandler['handle'] = (request, reply, deadline) => {
+  const handle: typeof handler.handle = (request, reply, deadline) => {
     const why = areStrong ? undefined : whyNotStrong(prefixes, handler.welcome());
     areStrong = why === undefined;
     if (why === undefined) handler.handle(request, reply, deadline);
