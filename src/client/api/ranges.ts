@@ -15,6 +15,7 @@ import type { KeyPart } from '../calls/inputs.ts';
 import { checkOneSite, checkOperationOptions } from '../calls/option-checks.ts';
 import type { DeleteRangeOptions, RangeOptions } from '../calls/options.ts';
 import { Values } from '../calls/values.ts';
+import { comparesDateWithNumber } from '../datatypes/sort-keys.ts';
 import { boundIn, cursorAt } from './cursors.ts';
 import type { Executor } from './executor.ts';
 import { runMany } from './many.ts';
@@ -107,6 +108,7 @@ export class Ranges {
       // A13: the read of a delete never degrades.
       const pages = this.#pages(asked, { pageSize: MANY_MAX, ...options, degraded: false });
       for await (const { rows } of pages) {
+        checkBounds(options, rows);
         const timed = this.#executor.timed(options);
         const puts = rows.map(({ sort, context }) =>
           this.#writer.newPut(rowKey(asked.group, sort), 'tombstone', { ...timed, context }),
@@ -201,6 +203,19 @@ export class Ranges {
     }
   }
 }
+
+/** Every number sorts before every date, so a bound of the wrong type would delete all rows. */
+const checkBounds = (options: DeleteRangeOptions, rows: RowsReply['rows']): void => {
+  for (const name of ['from', 'to'] as const) {
+    if (options[name] === undefined) continue;
+    const bound = bytesOfPart(options[name], name);
+    if (!rows.some(({ sort }) => comparesDateWithNumber(bound, bytesOfString(sort)))) continue;
+    throw new CoterieError(
+      'BAD_ARGUMENT',
+      `the bound "${name}" and a row's sort key compare a Date with a number. Pass sortKey the same types as the rows have.`,
+    );
+  }
+};
 
 const isUnknown = ({ outcome }: CoterieError): boolean => outcome === 'unknown';
 

@@ -68,6 +68,25 @@ export function sortKeyParts(sort: Uint8Array, types?: unknown): readonly SortKe
   throw new CoterieError('BAD_ARGUMENT', `a sort key: expected [${expected}], found [${found}]`);
 }
 
+/**
+ * Whether two sort keys first differ in a part that is a date in one and a number in the other. Their
+ * order then says nothing about the times. False if `sortKey` did not make both.
+ */
+export const comparesDateWithNumber = (a: Uint8Array, b: Uint8Array): boolean => {
+  let ours: readonly SortKeyPart[], theirs: readonly SortKeyPart[];
+  try {
+    [ours, theirs] = [partsOf(a), partsOf(b)];
+  } catch {
+    return false;
+  }
+  const at = ours.findIndex(
+    (part, index) =>
+      typeof part !== typeof theirs[index] || part.valueOf() !== theirs[index]!.valueOf(),
+  );
+  const pair = [ours[at], theirs[at]];
+  return pair.some(isDate) && pair.some((part) => typeof part === 'number');
+};
+
 const partsOf = (sort: Uint8Array): readonly SortKeyPart[] => {
   const wrong = (): Error => badArgument('a sort key', 'one that sortKey made', sort);
   const parts: SortKeyPart[] = [];

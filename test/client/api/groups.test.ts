@@ -1,6 +1,7 @@
 /** Rows and ranges, through real clients of a simulated cluster. */
 import * as assert from 'node:assert/strict';
 import { json } from '../../../src/client/datatypes/codecs.ts';
+import { sortKey } from '../../../src/client/datatypes/sort-keys.ts';
 import { suite } from '../../suite.ts';
 import { simulated } from '../simulated.ts';
 
@@ -151,6 +152,43 @@ groups('deleteRange deletes what it reads, and expired rows are left out', () =>
     assert.equal(await sortsOf(client.range('g')), 'a d');
     assert.deepEqual(await client.deleteRange('g'), { deleted: 2 });
     assert.deepEqual((await all(client.scan({ groups: true, pageSize: 2 }))).map(textOf), ['h']);
+  }),
+);
+
+groups('deleteRange refuses a Date bound for rows of numbers, and the reverse', () =>
+  simulated(async ({ connect }) => {
+    const { client } = connect(0);
+    const [nowMs, yearAgo] = [Date.UTC(2026, 0), new Date(Date.UTC(2025, 0))];
+    const refusal = { code: 'BAD_ARGUMENT', outcome: 'refused', message: /Date.*number/ };
+    for (const [group, sorts, bounds] of [
+      ['a', [sortKey(nowMs), sortKey(nowMs + 1)], { to: sortKey(yearAgo) }],
+      ['b', [sortKey(yearAgo, 'id')], { from: sortKey(nowMs) }],
+      ['c', [sortKey(yearAgo, 7, nowMs)], { to: sortKey(yearAgo, 7, yearAgo), reverse: true }],
+      // The first row is fine, but the whole page is checked.
+      ['d', [sortKey('a', nowMs), sortKey('b', nowMs)], { to: sortKey('b', yearAgo) }],
+    ]) {
+      for (const sort of sorts) await client.put([group, sort], 'v');
+      await assert.rejects(client.deleteRange(group, bounds), refusal);
+      assert.equal((await all(client.range(group))).length, sorts.length);
+    }
+  }),
+);
+
+groups('deleteRange compares only the first parts that differ, of keys that sortKey made', () =>
+  simulated(async ({ connect }) => {
+    const { client } = connect(0);
+    const day = new Date(86_400_000);
+    for (const [sort, to] of [
+      [sortKey(1, 5), sortKey(2, day)],
+      [sortKey(new Date(0), 5), sortKey(day, day)],
+      [sortKey(day), sortKey(day, 5)],
+      [sortKey(day), sortKey('text')],
+      [Uint8Array.of(1, 2), sortKey(day)],
+      [sortKey(5), 'text'],
+    ]) {
+      await client.put(['g', sort], 'v');
+      assert.deepEqual(await client.deleteRange('g', { to }), { deleted: 1 });
+    }
   }),
 );
 
