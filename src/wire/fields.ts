@@ -55,6 +55,9 @@ export const checkedKey = (bytes: Uint8Array): Key => {
   return keyOfBytes(bytes);
 };
 
+/** Replaces each lone surrogate, for which the CBOR encoder would write invalid UTF-8. */
+export const wellFormed = (text: string): string => text.replace(/\p{Cs}/gu, '\uFFFD');
+
 /** The name of a group; throws KEY_EMPTY or KEY_TOO_LONG. */
 export const checkedGroup = (bytes: Uint8Array): Key => {
   if (bytes.length > 0 && bytes.length <= KEY_BYTES_MAX) return keyOfBytes(bytes);

@@ -262,7 +262,7 @@ export class Client {
   /** Like `put`, with the value written as JSON. */
   async putJson(key: KeyInput, value: unknown, options: WriteOptions = {}): Promise<Applied> {
     checkPlace(arguments, 2, LIFETIME);
-    return this.put(key, JSON.stringify(value), options);
+    return this.put(key, json().encode(value), options);
   }
 
   /** Deletes what `context` has seen; without one it reads first. The key may be of any type. */

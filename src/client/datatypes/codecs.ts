@@ -12,6 +12,7 @@ import { inThisRealm } from '../../core/base/realms.ts';
 import { decodeCbor, encodeCbor } from '../../wire/cbor.ts';
 import { checkSchema } from './schema.ts';
 import type { StandardSchema } from './schema.ts';
+import { checkJson, forCbor } from './storable.ts';
 
 /** Both throw on what they cannot convert; `decode` throws CoterieError BAD_ARGUMENT. */
 export type Codec<T> = {
@@ -29,14 +30,15 @@ export const text: Codec<string> = {
 };
 
 /**
- * JSON as UTF-8, read without its byte order mark, if any. `undefined` and functions have no JSON:
- * encoding them throws TypeError. A synchronous `schema` checks what is read and written, and changes
- * neither: its defaults and transforms are not applied, and no field is stripped.
+ * JSON as UTF-8, read without its byte order mark, if any. Encoding throws TypeError for `undefined`,
+ * a function, and a value that contains a Map or a Set. A synchronous `schema` checks what is read and
+ * written, and changes neither: its defaults and transforms are not applied, and no field is stripped.
  */
 export const json = <T = unknown>(schema?: StandardSchema<T>): Codec<T> => ({
   encode: (value) => {
     const made = JSON.stringify(value) as string | undefined;
     if (made === undefined) throw new TypeError(`JSON cannot encode ${typeof value}`);
+    checkJson(value);
     checkSchema(schema, made, 'the value to write');
     return utf8.encode(made);
   },
@@ -50,12 +52,13 @@ export const json = <T = unknown>(schema?: StandardSchema<T>): Codec<T> => ({
 
 /**
  * CBOR (RFC 8949) of what JSON can hold, byte strings (Uint8Array), bigints, Date, Set and Map. An
- * integer of 8 bytes is read as a bigint. Encoding throws TypeError if the result could not be read.
+ * integer of 8 bytes is read as a bigint. Encoding throws TypeError if the result could not be read,
+ * or for a built-in object that would be stored as `{}`. A lone surrogate becomes U+FFFD.
  */
 export const cbor = <T = unknown>(): Codec<T> => ({
   encode: (value) => {
     // A copy: the encoder's result shares its memory with requests.
-    const made = new Uint8Array(encodeCbor(inThisRealm(value)));
+    const made = new Uint8Array(encodeCbor(inThisRealm(forCbor(value))));
     try {
       decodeCbor(made);
     } catch (error) {

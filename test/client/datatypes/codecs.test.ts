@@ -1,6 +1,7 @@
 /** Schemas, and the errors of decoding. interop/doc-programs.test.ts tries zod. */
 import * as assert from 'node:assert/strict';
 import { inspect } from 'node:util';
+import { runInNewContext } from 'node:vm';
 import { addWinsMap, cbor, json, text } from '../../../src/client/exports.ts';
 import { suite } from '../../suite.ts';
 import { simulated } from '../simulated.ts';
@@ -84,6 +85,60 @@ codecs('whatever a codec throws fails only its entry of getMany', () =>
       assert.deepEqual([error.code, error.details.key, error.cause], ['BAD_ARGUMENT', 'a', thrown]);
       assert.deepEqual(values.values, ['good']);
     }
+  }),
+);
+
+codecs('JSON refuses a Map or a Set, wherever it is', () => {
+  const { encode } = json();
+  class Bounded extends Map {
+    limit = 3;
+  }
+  class Holder {
+    tags = new Set(['a']);
+  }
+  for (const value of [
+    new Map([['a', 1]]),
+    new Set(),
+    { deep: [1, { map: new Map() }] },
+    new Bounded(),
+    new Holder(),
+    Object.assign(Object.create(null), { set: new Set() }),
+    { toJSON: () => new Map() },
+    runInNewContext('({ map: new Map() })'),
+  ]) {
+    assert.throws(() => encode(value), /^TypeError: JSON cannot encode a (Map|Set)/);
+  }
+  assert.throws(() => encode([new Holder()]), /a Set, found at "tags"/);
+});
+
+codecs('JSON writes what toJSON makes of a Map, and ignores what it hides', () => {
+  class Tags extends Set {
+    toJSON() {
+      return [...this];
+    }
+  }
+  const hiding = { map: new Map(), toJSON: (name) => ({ name }) };
+  hiding.self = hiding;
+  const value = { tags: new Tags(['a']), hiding, at: new Date(0), bytes: Buffer.of(1), none: null };
+  Object.defineProperty(value, 'hidden', { value: new Map() });
+  assert.equal(text.decode(json().encode(value)), JSON.stringify(value));
+});
+
+codecs('no call that writes JSON stores a Map', () =>
+  simulated(async ({ connect }) => {
+    const { client } = connect(0);
+    await client.mapOf('p').set('name', 'ada');
+    const map = await client.mapOf('p').read();
+    for (const write of [
+      () => client.setJson('copy', map),
+      () => client.putJson('copy', { map }),
+      () => client.as(json()).modify('copy', () => map),
+      () => client.listOf('copy', { codec: json() }).push(map),
+      () => client.update('copy', (all) => all.set('p', map), { merge: addWinsMap() }),
+    ]) {
+      await assert.rejects(write, /^TypeError: JSON cannot encode a Map/);
+    }
+    assert.deepEqual((await client.get('copy')).values, []);
   }),
 );
 

@@ -143,6 +143,15 @@ connections('finds nodes that have all moved since it came', async () => {
   assert.deepEqual([...dialled], ['ws://b:2'], 'and nobody where none is any more');
 });
 
+connections('connects with a name that was cut within a character', async () => {
+  const name = 'Party 🎉'.slice(0, 7);
+  const named = (seeds, options) => new SocketTransport(seeds, { name, ...options });
+  const { client, clock, dialled } = world(['ws://a:1'], {}, named);
+  void client.get('k');
+  await clock.advance(0);
+  assert.equal(dialled[0].heard.length, 1);
+});
+
 connections('still knows where nodes are when an older one names none with its push', async () => {
   assert.deepEqual([...(await afterwards([], ['ws://a:1']))], ['ws://b:1']);
 });
