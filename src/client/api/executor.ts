@@ -94,6 +94,8 @@ export class Executor {
   /** The unanswered requests for one key or for many. */
   readonly keyRequests = new OpenRequests();
   readonly caches = new Caches();
+  /** Whether the program has chosen the client's `timeoutMs`. */
+  readonly hasOwnTimeout: boolean;
   readonly #transport: Transport;
   readonly #timeoutMs: number;
   readonly #retriesMax: number;
@@ -129,6 +131,7 @@ export class Executor {
     });
     this.#transport = transport;
     this.#timeoutMs = checkedTimeoutMs(options.timeoutMs ?? TIMEOUT_MS);
+    this.hasOwnTimeout = options.timeoutMs !== undefined;
     this.#retriesMax = options.retriesMax ?? RETRIES_MAX;
     this.#quorumRetriesMax = options.quorumRetriesMax ?? this.#retriesMax;
     this.#strongRetriesMax = options.quorumRetriesMax ?? options.retriesMax ?? STRONG_RETRIES_MAX;

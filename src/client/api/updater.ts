@@ -90,12 +90,13 @@ export class Updater {
   async inTurn<T>(turn: Turn, once: () => Promise<T>): Promise<T> {
     const { key, options, kind } = turn;
     const { clock, random, events } = this.#executor;
+    const hasTimeout = options.timeoutMs !== undefined || this.#executor.hasOwnTimeout;
     let conflicts = 0;
     for (let round = 1; ; round++) {
       let pauseMs: number;
       await this.#enter(turn);
       // Contention alone does not use up the default deadline: each try gets all of it.
-      if (!kind && this.#executor.isStrong(key) && options.timeoutMs === undefined) {
+      if (!kind && this.#executor.isStrong(key) && !hasTimeout) {
         Object.assign(options, { deadlineMs: this.#executor.timed({}).deadlineMs });
       }
       try {

@@ -38,10 +38,14 @@ story('a write with a context is a compare-and-set, and versions grow', async ({
   );
 });
 
-story('64 clients that update one key all finish, and none is lost', async ({ connect }) => {
-  // So short a deadline that most need longer for their turn.
-  const clients = await times(64, (i) => connect(i % 3, 0, { timeoutMs: 300 }).client.as(json()));
-  await times(64, (i) => clients[i].update('s:n', addOne, { lastWriteWins: i % 2 === 0 }));
+story('64 clients that update one key all finish, and none is lost', async (cluster) => {
+  const { world, connect, after } = cluster;
+  const clients = await times(64, (i) => connect(i % 3).client.as(json()));
+  // So slow a change that many need longer than the default deadline for their turn.
+  const slowly = (values) => after(200).then(() => addOne(values));
+  const fromMs = world.clock.nowMs;
+  await times(64, (i) => clients[i].update('s:n', slowly, { lastWriteWins: i % 2 === 0 }));
+  assert.ok(world.clock.nowMs - fromMs > 10_000);
   assert.deepEqual((await clients[0].get('s:n')).values, [64]);
 });
 
@@ -60,6 +64,18 @@ story('an update that keeps losing ends at its own timeoutMs, refused', async ({
     code: 'TIMEOUT',
     outcome: 'refused',
   });
+});
+
+story("an update that keeps losing ends at its client's timeoutMs", async ({ world, connect }) => {
+  const { client } = connect(0, 0, { timeoutMs: 1000 });
+  const other = connect(1).client;
+  const fromMs = world.clock.nowMs;
+  const overtaken = async () => {
+    if (world.clock.nowMs - fromMs < 3000) await other.put('s:k', 'other');
+    return 'mine';
+  };
+  await assert.rejects(client.update('s:k', overtaken), { code: 'TIMEOUT', outcome: 'refused' });
+  assert.ok(world.clock.nowMs - fromMs < 1500);
 });
 
 story('an update that keeps losing says so, and goes on', async ({ connect }) => {
