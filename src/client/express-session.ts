@@ -82,7 +82,7 @@ const TOUCH_AFTER_MS = 60_000;
 const LAST_READS_MAX = 10_000;
 
 const withoutExpires = ({ cookie }: SessionData): string =>
-  JSON.stringify(cookie, (name, value: unknown) => (name === 'expires' ? undefined : value));
+  JSON.stringify(cookie ?? {}, (name, value: unknown) => (name === 'expires' ? undefined : value));
 
 /** A request may go on changing its session while the key is read. */
 const copyOf = (session: SessionData): SessionData =>
@@ -213,7 +213,7 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
     }
 
     #leftMs({ cookie }: SessionData): number {
-      const { maxAge, expires } = cookie;
+      const { maxAge, expires } = cookie ?? {};
       const endMs = isDate(expires) ? expires.getTime() : Date.parse(String(expires));
       const leftMs = typeof maxAge === 'number' ? maxAge : endMs - this.#client.nowMs();
       return Number.isNaN(leftMs) ? this.#ttlMs : leftMs;
@@ -252,8 +252,10 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
       if (stored === undefined || this.#maySkipTouch(last, session)) return;
       const { savedAtMs, writtenAtMs } = keptTimes(stored, read, this.#client.nowMs());
       // The cookie holds the end too, and a later request that saves the session uses it.
-      const renewed = { savedAtMs, session: { ...stored.session, cookie: session.cookie } };
-      const options = { ifContext: true, context: read.context, ttlMs: this.#lifeMs(session) };
+      const cookie = session.cookie ?? stored.session.cookie;
+      const renewed = { savedAtMs, session: { ...stored.session, cookie } };
+      const ttlMs = this.#lifeMs(renewed.session);
+      const options = { ifContext: true, context: read.context, ttlMs };
       try {
         await this.#write(sid, (key) =>
           this.#client.put(key, codec.encode(renewed), { ...options, writtenAtMs }),

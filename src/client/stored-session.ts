@@ -5,7 +5,10 @@ import type { Codec } from './datatypes/codecs.ts';
 import { CLOCK_SKEW_MS_MAX, lastWriteMs } from './ordered-writes.ts';
 
 export type SessionData = {
-  /** Without a number in `maxAge` or a date in `expires`, it lasts until the browser is closed. */
+  /**
+   * Without a number in `maxAge` or a date in `expires`, it lasts until the browser is closed. The
+   * store treats a missing cookie alike.
+   */
   readonly cookie: {
     readonly maxAge?: number | false | null | undefined;
     /** Text in a session that was read from the store, which has no `maxAge`. */
@@ -27,9 +30,8 @@ export const codec: Codec<Stored> = json<Stored>();
 export const sessionIn = (read: Values): SessionData | undefined => {
   try {
     const [stored] = read.decoded(codec);
-    return typeof stored?.savedAtMs === 'number' && stored.session?.cookie
-      ? stored.session
-      : undefined;
+    const isOwn = typeof stored?.savedAtMs === 'number' && typeof stored.session === 'object';
+    return isOwn ? (stored.session ?? undefined) : undefined;
   } catch {
     // The key holds a collection, or bytes that are not JSON.
     return undefined;

@@ -44,6 +44,33 @@ sessions('a cookie that lasts until the browser is closed gives the session a da
   }),
 );
 
+sessions('a session without a cookie lasts a day, and is listed and cleared like any other', () =>
+  simulated(async (cluster) => {
+    const { get, set, touch, call, puts } = serverOf(cluster, 0, 0, ALWAYS);
+    for (const session of [{ user: 'ada', cookie: null }, {}, { user: 'ada' }]) {
+      await set(session);
+      await touch(session);
+      await call('compareAndSet', 'a', 'a', session);
+      assert.deepEqual([await get(), await call('all')], [session, [{ ...session, id: 'a' }]]);
+    }
+    assert.deepEqual(
+      puts.map(({ ttlMs }) => ttlMs),
+      Array(9).fill(DAY_MS),
+    );
+    await call('clear');
+    assert.deepEqual([await get(), await call('length')], [null, 0]);
+  }),
+);
+
+sessions('a touch without a cookie keeps the stored one, and its lifetime', () =>
+  simulated(async (cluster) => {
+    const { get, set, touch, puts } = serverOf(cluster, 0, 0, ALWAYS);
+    await set({ cookie: { maxAge: 5000 } });
+    await touch({});
+    assert.deepEqual([await get(), puts[1].ttlMs], [{ cookie: { maxAge: 5000 } }, 5000]);
+  }),
+);
+
 sessions('a ttlMs that is unset, zero or negative means a day, and any other is kept', () =>
   simulated(async (cluster) => {
     const lifeOf = async (ttlMs) => {
