@@ -85,6 +85,10 @@ const PROMISES = {
       users[1].remove(id, 'milk'),
     ]);
     assert.deepEqual(await users[2].cartOf(id), FIELDS);
+    await each(users, ({ add }) => add(id, 'a', 2));
+    assert.deepEqual(await users[2].cartOf(id), { ...FIELDS, a: 13 });
+    await users[3].remove(id, 'a');
+    assert.equal((await users[2].cartOf(id)).a, undefined);
   },
   'A read-through cache': async (users, id) => {
     const options = { timeoutMs: 30_000 };
