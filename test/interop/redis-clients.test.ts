@@ -225,7 +225,7 @@ clients('rolling-rate-limiter does so with either client, and its window moves o
 clients(
   'all these limiters count on the side of a network partition that has no owner',
   async () => {
-    const split = await startNodes(5, { ...FAULTS, config: { suspicion: {} } });
+    const split = await startNodes(6, { ...FAULTS, config: { suspicion: {} } });
     closers.push(split.end);
     const [node, , ...others] = split.nodes;
     for (const near of split.nodes.slice(0, 2)) {
