@@ -2,6 +2,7 @@
 import { Deadline } from '../../core/base/deadline.ts';
 import { KEY_BYTES_MAX } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { VERSION } from '../../core/base/version.ts';
 import { CONTEXT_BYTES_MAX } from '../../core/record/context.ts';
 import { causeOf } from '../../ports/watch.ts';
 import { MANY_MAX } from '../../wire/client-messages.ts';
@@ -106,6 +107,7 @@ const welcomeOf = (
   return {
     node: self,
     cluster: map.cluster,
+    release: VERSION,
     limits: {
       keyBytesMax: KEY_BYTES_MAX,
       valueBytesMax: config.valueBytesMax,
