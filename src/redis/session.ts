@@ -8,7 +8,6 @@
  * A connection that is lost goes through the same states without replies, so the commands that were
  * read still run (RULES A20). One that the node cuts off begins nothing more.
  */
-import type { Key } from '../core/base/ids.ts';
 import { ENTRY_STEPS, isSliced } from '../core/base/slices.ts';
 import type { Slices } from '../core/base/slices.ts';
 import { optionOf } from '../core/datatypes/commands/spec.ts';
@@ -76,7 +75,6 @@ export class Session implements ByteStreamEvents, RedisConnection {
   readonly traffic: Traffic;
   protocol: Protocol = 2;
   transaction: Transaction | undefined;
-  forgottenKey: Key | undefined;
   database = 0;
   refusedDatabase: bigint | undefined;
   readonly #stream: ByteStream;
@@ -193,7 +191,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   reset(): void {
     this.subscriptions.clear();
     this.protocol = 2;
-    this.transaction = this.watch = this.forgottenKey = this.refusedDatabase = undefined;
+    this.transaction = this.watch = this.refusedDatabase = undefined;
     this.database = 0;
     this.labels.delete('name');
     if (this.#state !== 'closed') this.access.reset();

@@ -1,8 +1,7 @@
 /** Finds the parts of a value that JSON or CBOR would silently lose or damage. */
-import { inThisRealm } from '../../core/base/realms.ts';
+import { classOf, inThisRealm } from '../../core/base/realms.ts';
 import { wellFormed } from '../../wire/fields.ts';
 
-const tagOf = (value: object): string => Object.prototype.toString.call(value).slice(8, -1);
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
 
 /**
@@ -16,7 +15,7 @@ export const checkJson = (value: unknown, name: string | number = ''): void => {
   const written: unknown = typeof toJSON === 'function' ? toJSON.call(value, String(name)) : value;
   if (!isObject(written)) return;
   if (Array.isArray(written)) return written.forEach(checkJson);
-  const kind = tagOf(written);
+  const kind = classOf(written);
   if (kind === 'Map' || kind === 'Set') {
     const where = name === '' ? '' : `, found at ${JSON.stringify(name)}`;
     throw new TypeError(
@@ -38,7 +37,7 @@ export const forCbor = (value: unknown): unknown => {
   if (typeof value === 'string') return wellFormed(value);
   if (!isObject(value) || ArrayBuffer.isView(value)) return value;
   if (Array.isArray(value)) return itemsForCbor(value);
-  const kind = tagOf(value);
+  const kind = classOf(value);
   if (kind !== 'Object' && CBOR_CLASSES.some((each) => value instanceof each)) return value;
   if (Symbol.iterator in value) {
     const items = [...(value as Iterable<unknown>)];

@@ -6,7 +6,8 @@
 const NATIVE_SOURCE = /^function \w+\(\) \{\s*\[native code\]/;
 
 /** The name of a value's built-in class, such as `Date`. */
-const classOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
+export const classOf = (value: unknown): string =>
+  Object.prototype.toString.call(value).slice(8, -1);
 
 export const isBytes = (value: unknown): value is Uint8Array =>
   value instanceof Uint8Array || (ArrayBuffer.isView(value) && classOf(value) === 'Uint8Array');
