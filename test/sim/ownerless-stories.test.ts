@@ -110,6 +110,9 @@ stories('a script is refused only if it leaves its key without a TTL', () => {
   const limiter = `redis.call('set', KEYS[1], 0, 'EX', 60, 'NX') return redis.call('incr', KEYS[1])`;
   for (const count of [1, 2])
     assert.equal(run(via, '', { ...scriptOf(limiter), key: ownerless('rate:') }), count);
+  const look = scriptOf(`return redis.call('exists', KEYS[1])`);
+  assert.equal(run(via, '', { ...look, key: ownerless('rate:') }), 1);
+  assert.equal(run(via, '', { ...look, key: ownerless('other:') }), 'QUORUM_NOT_MET');
   assert.equal(run(via, '', { ...scriptOf(`${add} return 1`), key: ownerless('limit:') }), 1);
   restart();
   assert.equal(run(via, 'get'), '7');
