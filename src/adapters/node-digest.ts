@@ -1,5 +1,5 @@
 /** The digest port on `node:crypto` and `node:zlib`. */
-import { hash } from 'node:crypto';
+import { hash, timingSafeEqual } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { Scratch } from '../core/base/blocks.ts';
 import { bytesOfString } from '../core/base/ids.ts';
@@ -40,5 +40,6 @@ export const nodeDigest: Digest = {
   // One-shot and as a byte string, it costs a third of createHash with a Buffer.
   md5: (bytes) => bytesOfString(hash('md5', bytes, 'binary')),
   keyed: hmac,
+  isEqual: (a, b) => a.length === b.length && timingSafeEqual(a, b),
   crc32: (bytes) => crc32(bytes),
 };

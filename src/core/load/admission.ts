@@ -58,9 +58,9 @@ export const PRESSURES: readonly Pressure[] = ['alone', 'easy', 'close', 'presse
 export type PeerLoad = {
   /** The pressure on its own clients only, so that no node hears its own report back. */
   readonly pressure: Pressure;
-  /** Whether its background work takes more than the floor. Only older releases read it. */
+  /** Always false. No supported release reads it, but the peer codec is positional. */
   readonly isWorking: boolean;
-  /** Whether its clients' requests near their timeout or fail. Older releases do not say. */
+  /** Whether its clients' requests near their timeout or fail. */
   readonly isOverloaded?: boolean;
 };
 

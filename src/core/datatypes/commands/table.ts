@@ -10,7 +10,7 @@ import type { CommandSpec } from './spec.ts';
 
 export type { CommandSpec };
 
-/** Implements MEMORY USAGE. An older release answers that the command is unknown. */
+/** Implements MEMORY USAGE. */
 const MEMORY = reading(0, (draft) => {
   const bytes = draft.contentBytes();
   return bytes === undefined ? null : BigInt(bytes);
@@ -18,7 +18,7 @@ const MEMORY = reading(0, (draft) => {
 
 /**
  * Fails if the key has a value that a put wrote (RULES T11). It counts as a write, since only the
- * node that applies writes can tell. An older release answers that it is unknown.
+ * node that applies writes can tell.
  */
 const NO_PLAIN = writing(0, ({ nowMs }, _, { record = EMPTY_RECORD }) => {
   if (!hasPlainValue(record, nowMs)) return OK;

@@ -1,6 +1,6 @@
 /**
- * The features that each node announced in its last handshake. They are stored on disk, because
- * enabling a feature also needs the support of removed nodes that may return (RULES B6), and those
+ * The features and release that each node announced in its last handshake. The features are stored,
+ * because enabling one also needs the support of removed nodes that may return (RULES B6), and those
  * cannot announce it again.
  */
 import type { FeatureSupport } from '../../../core/ring/features.ts';
@@ -38,11 +38,11 @@ export class AnnouncedFeatures {
     return this.#sites.get(node);
   }
 
-  record({ node, features = [], holdsFeatures = false, site }: Hello): void {
+  record({ node, features = [], holdsFeatures = false, release, site }: Hello): void {
     this.#sites.set(node, site);
     const before = this.#byNode.get(node) ?? NO_FEATURES;
     this.#byNode.delete(node);
-    this.#byNode.set(node, { features, holdsFeatures });
+    this.#byNode.set(node, { features, holdsFeatures, release });
     const [oldest] = this.#byNode.keys();
     if (oldest !== undefined && this.#byNode.size > NODES_MAX) {
       this.#byNode.delete(oldest);
@@ -50,7 +50,9 @@ export class AnnouncedFeatures {
     }
     if (before.features.join() === features.join() && before.holdsFeatures === holdsFeatures)
       return;
-    const value = encodeCbor([...this.#byNode]);
+    const value = encodeCbor(
+      [...this.#byNode].map(([id, { release: _, ...stored }]) => [id, stored]),
+    );
     this.#storage.commit([{ type: 'put', table: 'meta', key: META.features, value }], (result) => {
       if (result.type === 'failed') this.#failed(`commit failed: ${result.reason}`);
     });

@@ -8,7 +8,7 @@ export const PEER_CLOSE = {
   retired: 4410,
   /** The peer's proof is missing, wrong, replayed or reflected. All four get the same text. */
   unproved: 4401,
-  /** The peer lacks an enabled cluster feature (RULES B6), which the reason names. */
+  /** The peer's release is too old, or lacks an enabled cluster feature (RULES B6). */
   lacksFeature: 4412,
   /** The peer is a second process with the id of a node that still answers (RULES D4). */
   twin: 4413,

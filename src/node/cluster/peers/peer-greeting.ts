@@ -98,9 +98,8 @@ export class Greeting {
   #proves(role: GreetingParts['role'], proof: unknown): boolean {
     if (!isBytes(proof)) return false;
     // Tries every secret, so that the time does not tell which one fits.
-    const fits = this.#parts.secrets.map((secret) =>
-      sameInConstantTime(this.#proof(role, secret), proof),
-    );
+    const { secrets, digest } = this.#parts;
+    const fits = secrets.map((secret) => digest.isEqual(this.#proof(role, secret), proof));
     return fits.includes(true);
   }
 
@@ -126,13 +125,6 @@ export const certificateFault = (
   if (distrust !== undefined) return `its certificate is not trusted: ${distrust}`;
   if (names === undefined) return 'it presented no certificate';
   return names.includes(node) ? undefined : `its certificate does not name the node id ${node}`;
-};
-
-const sameInConstantTime = (a: Uint8Array, b: Uint8Array): boolean => {
-  if (a.length !== b.length) return false;
-  let difference = 0;
-  for (let i = 0; i < a.length; i++) difference |= a[i]! ^ b[i]!;
-  return difference === 0;
 };
 
 /** Checks the fields, which come from a stranger. */

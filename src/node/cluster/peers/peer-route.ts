@@ -24,8 +24,8 @@ export type Route = {
   isAdvertised?: boolean;
   /** Why TLS refused the last dial, if it did. */
   tlsRefusal?: string | undefined;
-  /** What the node there said when it refused this one for lack of a cluster feature. */
-  featureRefusal?: string | undefined;
+  /** The node found there and why it was refused, if its release is too old. */
+  outdated?: { readonly node: NodeId; readonly reason: string } | undefined;
 };
 
 export const routeTo = (address: string, node: NodeId | undefined): Route => ({
@@ -41,10 +41,7 @@ export const dialOpened = (route: Route): void => {
 
 /** The dial led to `node`, of our cluster. */
 export const dialLed = (route: Route, node: NodeId): void => {
-  Object.assign(route, routeTo(route.address, node), {
-    state: 'linked',
-    featureRefusal: undefined,
-  });
+  Object.assign(route, routeTo(route.address, node), { state: 'linked', outdated: undefined });
 };
 
 /** About three seconds of dials: nodes that start together find each other sooner. */
@@ -53,6 +50,7 @@ const FAILURES_TOLD = 8;
 /** Logs each lasting reason once, since a dead node is dialled for ever. */
 export const dialFailed = (route: Route, reason: string, trace: Trace, by?: 'TLS'): void => {
   route.tlsRefusal = by && reason;
+  route.outdated = undefined;
   if (route.failure !== reason) {
     const found = { otherCluster: undefined, isUnproved: false };
     Object.assign(route, { failure: reason, failures: 0, ...found });

@@ -61,6 +61,7 @@ export const peerLinks = ({
       'release-too-old':
         peers.outdated !== undefined &&
         `the other nodes refuse ${self}: ${peers.outdated}. Upgrade ${self}.`,
+      'peer-too-old': [...new Set(peers.routes.map((route) => outdatedNote(self, route)))],
       'clock-skew': clockNote(self, clocks.aheadMs),
       'certificate-invalid': certificateNote(self, certificateFault?.()),
       'tls-refused': tlsRefusals().map((refusal) => tlsNote(self, refusal)),
@@ -120,6 +121,9 @@ const refusalNote = (self: NodeId, { address, isUnproved }: Route): string | fal
   isUnproved &&
   `${address} and ${self} refuse each other: authentication failed. Give all nodes the same ` +
     'cluster secret, and certificates from the same CA.';
+
+const outdatedNote = (self: NodeId, { outdated }: Route): string | false =>
+  outdated !== undefined && `${self} refuses ${outdated.node}: ${outdated.reason}.`;
 
 const otherClusterNote = (
   self: NodeId,

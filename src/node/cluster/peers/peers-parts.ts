@@ -21,7 +21,7 @@ export type PeersParts = {
   readonly config: Config;
   readonly trust: PeerTrust;
   readonly hello: () => Hello;
-  /** Records the features in a peer's hello. Returns a reason if they are insufficient. */
+  /** Records the features and release in a peer's hello. Returns a reason if they are too old. */
   readonly featureRefusal: (hello: Hello) => string | undefined;
   /** Called for each new link, before `firstWords`. */
   readonly met: (hello: Hello) => void;

@@ -45,15 +45,12 @@ export class Snapshot {
     this.#lossesAtStart = dependencies.completeness.losses;
   }
 
-  /**
-   * The source has said which partitions it holds, with their `encodeViews`. An older node sends
-   * no views, and is taken to agree.
-   */
+  /** The source has said which partitions it holds, with their `encodeViews`. */
   offered(partitions: readonly SourcePartition[], views: Uint8Array | undefined): void {
-    const theirs = views === undefined ? undefined : decodeHashes(views);
+    const theirs = views && decodeHashes(views);
     for (const [i, { partition, complete }] of partitions.entries()) {
       const ours = this.#dependencies.ring.seenAs(partition);
-      if (theirs === undefined || theirs[i] === ours) this.#agreedViews.set(partition, ours);
+      if (theirs?.[i] === ours) this.#agreedViews.set(partition, ours);
       this.#sourceIsComplete.set(partition, complete);
     }
   }

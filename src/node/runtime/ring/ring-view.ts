@@ -327,7 +327,7 @@ export class RingView {
    * after the next step. The version of the register is not enough: two newcomers may take the same
    * step under different histories. Nor are the present owners: a coordinator that does not know
    * the next one could count an ack from a node that the newcomer has already copied. A put without
-   * a register is not strict; older nodes do not send `next` and `owners`.
+   * a register is not strict.
    */
   isSeenAs(key: Key, { register, next, owners }: Partial<StrictView>): boolean {
     if (register === undefined) return true;
@@ -426,7 +426,7 @@ export class RingView {
 
 /** Whether these are the same nodes, in any order; undefined agrees with all. */
 const isSame = (said: readonly NodeId[] | undefined, ours: readonly NodeId[]): boolean =>
-  said === undefined || (said.length === ours.length && ours.every((node) => said.includes(node)));
+  said?.length === ours.length && ours.every((node) => said.includes(node));
 
 /** Takes the end of a key, where keys differ most. */
 const hashOfEnd = (key: Key): number => {
