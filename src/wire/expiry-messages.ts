@@ -27,7 +27,7 @@ export type ExpiryAnswer = {
   readonly request: number;
   readonly confirmed: readonly Key[];
   readonly objected: readonly Key[];
-  /** About an eviction: the objected keys whose prefix lacks `evict`. Older releases leave it out. */
+  /** Only about an eviction: the objected keys whose prefix lacks `evict`. */
   readonly uncached?: readonly Key[] | undefined;
 };
 

@@ -114,6 +114,7 @@ export const world = (
   const nodes = { aheadMs: 0 };
   const welcome = (address: string): ServerReply => ({
     type: 'welcome',
+    release: '0.9.0',
     version: 1,
     // The node at ws://a:1 is a.
     node: nodeId(new URL(address).hostname),

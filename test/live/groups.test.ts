@@ -61,15 +61,4 @@ groups('grants and defaults look at the group, and never reach into the sort key
   await db.close();
 });
 
-groups('rows and ranges are refused until the feature is enabled', async () => {
-  await using node = await startNode({ holdFeatures: true });
-  const db = node.client();
-  const refusal = { code: 'NOT_READY', message: /feature groups is not enabled/ };
-  await assert.rejects(db.put(['g', 'a'], 'v'), refusal);
-  await assert.rejects(db.range('g').next(), refusal);
-  await db.admin('features.enable');
-  await db.put(['g', 'a'], 'v');
-  assert.equal((await db.range('g').next()).value.text(), 'v');
-});
-
 groups.run();

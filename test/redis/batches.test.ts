@@ -3,7 +3,6 @@ import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { bytesOfString } from '../../src/core/base/ids.ts';
 import { withKnobs } from '../../src/core/base/knobs.ts';
-import { FEATURES } from '../../src/core/ring/features.ts';
 import { DEFAULT_SITE } from '../../src/core/ring/sites.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { RedisPort, factsOf } from '../../src/redis/redis-port.ts';
@@ -17,17 +16,15 @@ const test = suite('batches of the Redis port');
 const times = (count, itemAt) => Array.from({ length: count }, (_, at) => itemAt(at));
 const multi = (...commands) => ['MULTI', ...commands, 'EXEC'];
 const errorsIn = (replies) => replies.flat().filter((reply) => reply.startsWith('-'));
-const without = (feature) => FEATURES.filter((each) => each !== feature);
 const withFewSteps = (task) => withKnobs({ 'operation.steps': 100_000 }, task);
 const SMALL_REPLIES = { replica: { ...DEFAULT_CONFIG.replica, recordBytesMax: 20_000 } };
 
 /**
  * `pipelines` has a function for each node, which sends commands at once and returns their replies.
  */
-const setUp = ({ features = FEATURES, config = {}, portConfig = config, ...options } = {}) => {
+const setUp = ({ config = {}, portConfig = config, ...options } = {}) => {
   const strong = [{ prefix: 'strong', home: DEFAULT_SITE }];
   const world = new World({ seed: 1, nodes: 2, digest: nodeDigest, config, strong, ...options });
-  for (const host of world.hosts) host.featureSupport = { features, holdsFeatures: false };
   for (const host of world.hosts) world.start(host);
   world.clock.advance(5000);
   const pipelines = world.hosts.map(({ id: self, clock, node }) => {
@@ -54,18 +51,16 @@ const setUp = ({ features = FEATURES, config = {}, portConfig = config, ...optio
 for (const key of ['plain', 'strong']) {
   const fill = `RPUSH ${key} ${times(100, (at) => at).join(' ')}`;
 
-  test(`pipelined transactions on a ${key} key are whole, also without the feature`, () => {
-    for (const features of [FEATURES, without('transactions')]) {
-      const { send } = setUp({ features });
-      send([fill]);
-      const moves = times(30, (at) => multi(`LREM ${key} 0 ${at}`, `LPUSH ${key} ${at}`));
-      assert.deepEqual(errorsIn(withFewSteps(() => send(moves.flat()))), []);
-      assert.deepEqual(send([`LLEN ${key}`]), [':100']);
-    }
+  test(`pipelined transactions on a ${key} key are whole`, () => {
+    const { send } = setUp();
+    send([fill]);
+    const moves = times(30, (at) => multi(`LREM ${key} 0 ${at}`, `LPUSH ${key} ${at}`));
+    assert.deepEqual(errorsIn(withFewSteps(() => send(moves.flat()))), []);
+    assert.deepEqual(send([`LLEN ${key}`]), [':100']);
   });
 
   test(`long numbers do not fill the reply within a transaction on a ${key} key`, () => {
-    const { send } = setUp({ features: without('transactions'), config: SMALL_REPLIES });
+    const { send } = setUp({ config: SMALL_REPLIES });
     const sums = times(10, () => multi(`HINCRBYFLOAT ${key} a 1e4900`, `HINCRBY ${key} b 1`));
     assert.deepEqual(errorsIn(send(sums.flat())), []);
   });
@@ -102,28 +97,15 @@ for (const key of ['plain', 'strong']) {
   });
 }
 
-test('a command does not fail for a feature that the next one needs', () => {
-  const { send } = setUp({ features: without('collections') });
-  const [count, refusal] = send(['INCR k', 'RPUSH k a']);
-  assert.equal(count, ':1');
-  assert.match(refusal, /^-REFUSED .*collections/);
-});
-
-test('a transaction has 10,000 commands for one key, or 1,000 without the feature', () => {
+test('a transaction has 10,000 commands for one key', () => {
   const { send, pipelines } = setUp();
   for (const [at, command] of ['SADD s', 'ZADD z 1', 'RPUSH l'].entries()) {
     const replies = pipelines[at % 2](multi(...times(10_000, (item) => `${command} ${item}`)));
     assert.deepEqual(errorsIn(replies), []);
   }
   assert.deepEqual(send(['SCARD s', 'ZCARD z', 'LLEN l']), [':10000', ':10000', ':10000']);
-  const older = setUp({ features: without('transactions') });
-  for (const [pipeline, most] of [
-    [send, 10_000],
-    [older.send, 1000],
-  ]) {
-    const errors = errorsIn(pipeline(multi(...times(most + 1, () => 'INCR n'))));
-    assert.match(errors.join(), new RegExp(`^-TOOLARGE .* ${most} commands.*,-EXECABORT`));
-  }
+  const errors = errorsIn(send(multi(...times(10_001, () => 'INCR n'))));
+  assert.match(errors.join(), /^-TOOLARGE .* 10000 commands.*,-EXECABORT/);
 });
 
 test.run();

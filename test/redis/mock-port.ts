@@ -72,7 +72,6 @@ export const portWith = ({
       turns,
       stages,
       stalls,
-      hasFeature: () => true,
       isStrong: (key) => key.startsWith('strong'),
       hasDefaultTtl: () => false,
       partitions: () => partitions,

@@ -118,7 +118,6 @@ const change = (event) => (world) => {
 const TROUBLES = [
   { name: 'is overloaded', options: { ...FOUR, config: { coordinatorsMax: 0 } } },
   { name: 'has not joined', options: { ...FOUR, founders: 3 } },
-  { name: 'waits for the feature', options: { ...FOUR, holdsFeatures: true } },
   { name: 'has left', options: FOUR, cause: change({ type: 'leave', node: 'n4' }), isGone: true },
   {
     name: 'was removed',

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { PATIENT, launch } from '../launch.ts';
+import { launch } from '../launch.ts';
 
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
@@ -24,6 +24,9 @@ export const RELEASES = [
 
 export const releasesFrom = (first) => RELEASES.slice(RELEASES.indexOf(first));
 
+/** The releases whose nodes, clients and commands must work with today's. Only these are built. */
+export const SUPPORTED = releasesFrom('9867e283');
+
 /** Commits that raised the data format and are no release. Only data directories are kept of them. */
 export const FORMAT_COMMITS = ['3fd167ed'];
 
@@ -32,10 +35,6 @@ export const keptOf = (release) => join(ROOT, 'test/release', release);
 export const buildAt = (root) => {
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const main = join(root, manifest.bin.coterie);
-  // Before 0.4.0 no node steps aside, and a node refuses a setting that it does not know.
-  const settings = /^0\.[1-3]\./.test(manifest.version)
-    ? { ...PATIENT, COTERIE_ASIDE_FACTOR: undefined }
-    : PATIENT;
   return {
     root,
     manifest,
@@ -53,10 +52,7 @@ export const buildAt = (root) => {
       }),
     /** Runs `coterie start`, and resolves when the node listens. */
     start: async (args) => {
-      const { listening, log, end } = launch(['start', '--admin', 'off', ...args], {
-        main,
-        settings,
-      });
+      const { listening, log, end } = launch(['start', '--admin', 'off', ...args], { main });
       const { url, redis } = await listening();
       return { url, redis, log, end };
     },

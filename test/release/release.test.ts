@@ -22,6 +22,7 @@ import {
   FORMAT_COMMITS,
   RELEASES,
   ROOT,
+  SUPPORTED,
   buildAt,
   isSettled,
   keptOf,
@@ -107,18 +108,22 @@ for (const commit of [...RELEASES, ...FORMAT_COMMITS]) {
 
 let surface;
 
-for (const release of RELEASES) {
-  const { kept, facts, unpack } = keptBy(release);
-
+for (const release of SUPPORTED) {
   promises(`${release}: no export, command, flag, setting, metric or route has gone`, async () => {
     const offered = new Set(await (surface ??= surfaceOf(today)));
-    const promised = readFileSync(join(kept, 'surface.txt'), 'utf8').trim().split('\n');
+    const promised = readFileSync(join(keptOf(release), 'surface.txt'), 'utf8')
+      .trim()
+      .split('\n');
     assert.ok(promised.length > 500);
     assert.deepEqual(
       promised.filter((line) => !offered.has(line)),
       [],
     );
   });
+}
+
+for (const release of RELEASES) {
+  const { kept, facts, unpack } = keptBy(release);
 
   promises(`${release}: a crashed node's directory refills a cluster from its log and hints`, () =>
     inScratch(async (dir, start) => {
@@ -280,7 +285,7 @@ for (const release of releasesFrom('d244c345')) {
       const { found, keys, birthmark } = facts.transactions;
       assert.deepEqual(await countsIn(unpack('transactions', join(dir, 'v'))), found);
       await markAsOriginal(unpack('transactions', join(dir, 'n1')), birthmark);
-      const node = await start('n1', { redis: '127.0.0.1:0', holdFeatures: true });
+      const node = await start('n1', { redis: '127.0.0.1:0' });
       assert.ok(node.status().features.enabled.includes('transactions'));
       using redis = respClient(node.redisUrl);
       for (const key of keys) {
@@ -302,5 +307,49 @@ for (const release of releasesFrom('d36b020d')) {
     }),
   );
 }
+
+/** Checks that a cluster whose nodes have all met has every feature, and can use the last ones. */
+const checkBaseline = async (nodes) => {
+  await eventually('all features', () =>
+    nodes.every((node) => node.status().features.pending.length === 0 && isSettled(node.status())),
+  );
+  using redis = respClient(nodes.at(-1).redisUrl);
+  for (const command of ['SELECT 1', 'WATCH scores', 'MULTI', 'ZADD scores 1 ada'])
+    assert.match(await redis.call(command), /^\+/);
+  assert.deepEqual(await redis.call('EXEC'), ['*', ':1']);
+};
+
+const WITH_REDIS = { redis: '127.0.0.1:0' };
+
+promises(
+  'a stop-all upgrade from the oldest release enables nothing until all nodes have met',
+  () =>
+    inScratch(async (dir, start) => {
+      keptBy(RELEASES[0]).unpack('crashed', join(dir, 'n1'));
+      const first = await start('n1');
+      const second = await start('n2', { id: 'n2', seeds: [first.url] });
+      const waiting = first.client().increment('visits', 1, { timeoutMs: 2500 });
+      await assert.rejects(waiting, { code: 'NOT_READY', message: /n3/ });
+      assert.deepEqual(first.status().features.enabled, []);
+      const last = await start('n3', { id: 'n3', seeds: [first.url], ...WITH_REDIS });
+      await checkBaseline([first, second, last]);
+      await checkSample(last.client(), library);
+    }),
+);
+
+promises('a stop-all upgrade from 515f42c3 keeps its features, and adds the later ones', () =>
+  inScratch(async (dir, start) => {
+    const { facts, unpack } = keptBy('515f42c3');
+    for (const [id, { birthmark }] of Object.entries(facts.sites.nodes))
+      await markAsOriginal(unpack(id, join(dir, id)), birthmark);
+    const us = await start('us1');
+    assert.equal(await us.client().increment('visits'), 1);
+    assert.ok(!us.status().features.enabled.includes('collections'));
+    const eu = await start('eu1', { seeds: [us.url], ...WITH_REDIS });
+    await checkBaseline([us, eu]);
+    await checkRows(eu.client(), library);
+    await checkKeys(eu.client());
+  }),
+);
 
 promises.run();

@@ -1,5 +1,5 @@
 /** Which test files belong to which run, and in what order they start. */
-import { RELEASES } from '../release/build.ts';
+import { SUPPORTED } from '../release/build.ts';
 
 export type Group = {
   /** Beginnings of paths below `test`, without `.test.ts`. */
@@ -172,8 +172,8 @@ const LONG: readonly string[] = [
 export const GROUPS: Readonly<Record<string, Group>> = {
   browser: { paths: ['browser/'], fileSecondsMax: 900 },
   interop: { paths: ['interop/'], fileSecondsMax: 600, installsPackages: true },
-  // One file upgrades from each release in turn.
-  upgrade: { paths: ['upgrade/'], fileSecondsMax: 300 * RELEASES.length, installsPackages: true },
+  // One file upgrades from each supported release in turn.
+  upgrade: { paths: ['upgrade/'], fileSecondsMax: 900 * SUPPORTED.length, installsPackages: true },
   load: { paths: ['load/'], fileSecondsMax: 1800, installsPackages: true },
   long: { paths: LONG, fileSecondsMax: 1200 },
   quick: { paths: [''], fileSecondsMax: 400 },

@@ -5,7 +5,7 @@ import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import type { Host, World } from '../../src/sim/world/world.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
-import { cluster, olderCluster } from './cluster.ts';
+import { cluster, withoutStreams } from './cluster.ts';
 
 const stories = suite('background yields to foreground');
 
@@ -137,39 +137,41 @@ stories('hints keep their floor rate, also among clients that are slow', () => {
   assert.ok(delivered > 360 && delivered < 440, `${delivered} small records in two seconds`);
 });
 
-stories('repair of a stale replica rests between its batches while clients wait', () => {
-  const steps = (clients: boolean) => {
-    const c = olderCluster(3, 1, { exchangeIntervalMs: 500, streams });
-    const { world } = c;
-    const stale = world.hosts[2]!;
-    const backup = stale.disk.snapshot();
-    for (let i = 0; i < 60; i++) ask(world, i);
-    world.clock.advance(2000);
-    world.crash(stale);
-    backup();
-    // Those were clients, too: nobody has asked for a while when it comes back.
-    world.clock.advance(15_000);
-    world.network.faults.delayMs = [30, 35];
-    world.start(stale);
-    for (let i = 0; i < 200; i++) {
-      if (clients) ask(world, i % 3);
-      world.clock.advance(200);
-    }
-    const report = world.hosts.map(({ node }) => node!.status().admission);
-    const of = report.flatMap(({ tasks }) => tasks.filter(({ task }) => task === 'anti-entropy'));
-    return {
-      steps: of.reduce((sum, each) => sum + each.steps, 0),
-      rested: of.reduce((sum, each) => sum + each.restedMs, 0),
+stories('repair of a stale replica rests between its batches while clients wait', () =>
+  withoutStreams(() => {
+    const steps = (clients: boolean) => {
+      const c = cluster(3, 1, { exchangeIntervalMs: 500, streams });
+      const { world } = c;
+      const stale = world.hosts[2]!;
+      const backup = stale.disk.snapshot();
+      for (let i = 0; i < 60; i++) ask(world, i);
+      world.clock.advance(2000);
+      world.crash(stale);
+      backup();
+      // Those were clients, too: nobody has asked for a while when it comes back.
+      world.clock.advance(15_000);
+      world.network.faults.delayMs = [30, 35];
+      world.start(stale);
+      for (let i = 0; i < 200; i++) {
+        if (clients) ask(world, i % 3);
+        world.clock.advance(200);
+      }
+      const report = world.hosts.map(({ node }) => node!.status().admission);
+      const of = report.flatMap(({ tasks }) => tasks.filter(({ task }) => task === 'anti-entropy'));
+      return {
+        steps: of.reduce((sum, each) => sum + each.steps, 0),
+        rested: of.reduce((sum, each) => sum + each.restedMs, 0),
+      };
     };
-  };
-  const quiet = steps(false);
-  const busy = steps(true);
-  assert.ok(quiet.steps > 0 && busy.steps > 0, JSON.stringify({ quiet, busy }));
-  assert.ok(
-    busy.rested / busy.steps > 10 * (quiet.rested / quiet.steps + 1),
-    JSON.stringify({ quiet, busy }),
-  );
-});
+    const quiet = steps(false);
+    const busy = steps(true);
+    assert.ok(quiet.steps > 0 && busy.steps > 0, JSON.stringify({ quiet, busy }));
+    assert.ok(
+      busy.rested / busy.steps > 10 * (quiet.rested / quiet.steps + 1),
+      JSON.stringify({ quiet, busy }),
+    );
+  }),
+);
 
 stories(
   'the first client finds background work at its floor, and lets it grow while all is well',
@@ -195,36 +197,38 @@ stories(
   },
 );
 
-stories('a node that fills itself rests, and so does whoever gives', () => {
-  const c = olderCluster(3, 1, { exchangeIntervalMs: 500, streams });
-  const { world } = c;
-  const [giver, other, wiped] = world.hosts as [Host, Host, Host];
-  for (let i = 0; i < 300; i++) ask(world, i);
-  world.clock.advance(2000);
-  const refillMs = (clients: 'put' | 'are away'): number => {
-    world.crash(wiped);
-    wiped.disk.wipe();
-    world.clock.advance(15_000);
-    world.start(wiped);
-    let ms = 0;
-    for (; ms === 0 || wiped.node!.status().incomplete > 0; ms += 100) {
-      assert.ok(ms < 60_000, 'it comes to an end');
-      if (clients === 'put') ask(world, ms / 100);
-      world.clock.advance(100);
-    }
-    return ms;
-  };
-  const restedBy = ({ node }: Host): number =>
-    node!.status().admission.tasks.find(({ task }) => task === 'anti-entropy')!.restedMs;
-  const alone = refillMs('are away');
-  assert.equal(restedBy(giver) + restedBy(other) + restedBy(wiped), 0);
-  const busy = refillMs('put');
-  const givers = restedBy(giver) + restedBy(other);
-  assert.ok(givers > 300, `the givers rested for ${givers} ms`);
-  // It rests while they do, and need not do so again.
-  assert.ok(restedBy(wiped) > 100, `the other for ${restedBy(wiped)} ms`);
-  assert.ok(busy > 1.2 * alone, `${alone} ms alone, ${busy} ms while clients asked`);
-});
+stories('a node that fills itself rests, and so does whoever gives', () =>
+  withoutStreams(() => {
+    const c = cluster(3, 1, { exchangeIntervalMs: 500, streams });
+    const { world } = c;
+    const [giver, other, wiped] = world.hosts as [Host, Host, Host];
+    for (let i = 0; i < 300; i++) ask(world, i);
+    world.clock.advance(2000);
+    const refillMs = (clients: 'put' | 'are away'): number => {
+      world.crash(wiped);
+      wiped.disk.wipe();
+      world.clock.advance(15_000);
+      world.start(wiped);
+      let ms = 0;
+      for (; ms === 0 || wiped.node!.status().incomplete > 0; ms += 100) {
+        assert.ok(ms < 60_000, 'it comes to an end');
+        if (clients === 'put') ask(world, ms / 100);
+        world.clock.advance(100);
+      }
+      return ms;
+    };
+    const restedBy = ({ node }: Host): number =>
+      node!.status().admission.tasks.find(({ task }) => task === 'anti-entropy')!.restedMs;
+    const alone = refillMs('are away');
+    assert.equal(restedBy(giver) + restedBy(other) + restedBy(wiped), 0);
+    const busy = refillMs('put');
+    const givers = restedBy(giver) + restedBy(other);
+    assert.ok(givers > 300, `the givers rested for ${givers} ms`);
+    // It rests while they do, and need not do so again.
+    assert.ok(restedBy(wiped) > 100, `the other for ${restedBy(wiped)} ms`);
+    assert.ok(busy > 1.2 * alone, `${alone} ms alone, ${busy} ms while clients asked`);
+  }),
+);
 
 stories('a move waits for disks and wires, and does not rest for having waited', () => {
   const c = cluster(4, 1, {}, 3);
@@ -257,28 +261,30 @@ stories('a move waits for disks and wires, and does not rest for having waited',
   assert.ok(seconds <= 8, `${seconds} s`);
 });
 
-stories('owners rest, too, when a node that leaves gives them what it holds', () => {
-  const { world } = olderCluster(4, 1);
-  for (let i = 0; i < 200; i++) {
-    ask(world, i);
-    if (i % 100 === 0) world.clock.advance(100);
-  }
-  world.network.faults.delayMs = [30, 40];
-  const leaver = world.hosts[3]!;
-  assert.equal(leaver.node!.changeMembership({ type: 'leave', node: leaver.id }), undefined);
-  for (let seconds = 0; leaver.node!.state !== 'left'; seconds++) {
-    assert.ok(seconds < 60, 'it comes to an end');
-    for (let i = 0; i < 5; i++) {
-      ask(world, seconds);
-      world.clock.advance(200);
+stories('owners rest, too, when a node that leaves gives them what it holds', () =>
+  withoutStreams(() => {
+    const { world } = cluster(4, 1);
+    for (let i = 0; i < 200; i++) {
+      ask(world, i);
+      if (i % 100 === 0) world.clock.advance(100);
     }
-  }
-  for (const { id, node } of world.hosts.slice(0, 3)) {
-    const { tasks } = node!.status().admission;
-    const { steps, restedMs } = tasks.find(({ task }) => task === 'transfer')!;
-    assert.ok(steps > 0 && restedMs > 0, `${id}: ${steps} steps, ${restedMs} ms`);
-  }
-});
+    world.network.faults.delayMs = [30, 40];
+    const leaver = world.hosts[3]!;
+    assert.equal(leaver.node!.changeMembership({ type: 'leave', node: leaver.id }), undefined);
+    for (let seconds = 0; leaver.node!.state !== 'left'; seconds++) {
+      assert.ok(seconds < 60, 'it comes to an end');
+      for (let i = 0; i < 5; i++) {
+        ask(world, seconds);
+        world.clock.advance(200);
+      }
+    }
+    for (const { id, node } of world.hosts.slice(0, 3)) {
+      const { tasks } = node!.status().admission;
+      const { steps, restedMs } = tasks.find(({ task }) => task === 'transfer')!;
+      assert.ok(steps > 0 && restedMs > 0, `${id}: ${steps} steps, ${restedMs} ms`);
+    }
+  }),
+);
 
 /** A cluster of three and a spare node, in which the clients of n1 wait far above the threshold. */
 const withSlowClients = (config = { streams }) => {

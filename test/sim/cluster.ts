@@ -2,7 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { hexOf, keyOfText, putId } from '../../src/core/base/ids.ts';
-import { FEATURES } from '../../src/core/ring/features.ts';
+import { withKnobs } from '../../src/core/base/knobs.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import type { Config } from '../../src/node/runtime/config/config.ts';
 import type { WriteLogLimits } from '../../src/node/storage/log/write-log.ts';
@@ -31,17 +31,16 @@ export const cluster = (
   writeLog: WriteLogLimits = HASTY_LOG,
 ) => clusterOf({ seed, nodes, founders, zones, config, writeLog });
 
-/** One whose partitions move as they do beside an older release, without streams. */
-export const olderCluster = (nodes = 3, seed = 1, config: Partial<Config> = {}) =>
-  clusterOf({ seed, nodes, config, holdsFeatures: true });
+/** Runs `task` while anti-entropy takes all snapshots, as on a full disk. */
+export const withoutStreams = (task) => withKnobs({ 'rebuild.usesStreams': 0 }, task);
 
+/** With `isForming`, the last founder has never run. */
 export const clusterOf = ({
-  holdsFeatures = false,
+  isForming = false,
   ...options
-}: Omit<WorldOptions, 'digest'> & { holdsFeatures?: boolean }) => {
+}: Omit<WorldOptions, 'digest'> & { isForming?: boolean }) => {
   const world = new World({ ...options, digest: nodeDigest });
-  for (const host of world.hosts) host.featureSupport = { features: FEATURES, holdsFeatures };
-  for (const host of world.hosts) world.start(host);
+  for (const host of world.hosts.slice(0, isForming ? -1 : undefined)) world.start(host);
   world.clock.advance(3000);
   const ask = (at: number, request: HandledRequest, waitMs = 7000): HandledReply => {
     let answer: HandledReply | undefined;

@@ -36,15 +36,6 @@ const setUp = (limits = {}, config = {}, options = {}) => {
   return { ...made, owners, stranger, sent, storedAt };
 };
 
-const restartWith = (world, features) => {
-  for (const host of world.hosts) world.crash(host);
-  for (const host of world.hosts) {
-    host.featureSupport = { features, holdsFeatures: false };
-    world.start(host);
-  }
-  world.clock.advance(8000);
-};
-
 /** Watches the key at a node. The result grows by the size of each state, or the code of a failure. */
 const watchedSizes = (world, at) => {
   const sizes = [];
@@ -203,17 +194,16 @@ stories('a get and a range show them at any node', () => {
   }
 });
 
-stories(
-  'beside a release without the feature there are none, until a change after its upgrade',
-  () => {
-    const { world, run, first, storedAt } = setUp({}, {}, { holdsFeatures: true });
-    restartWith(world, OLDER_FEATURES);
-    assert.deepEqual([run(first, FILL), storedAt(first)], [MEMBERS, []]);
-    restartWith(world, FEATURES);
-    assert.equal(run(first, 'sadd more; scard'), MEMBERS + 1);
-    assert.ok(storedAt(first).length > 0);
-  },
-);
+stories('a collection that was stored whole gets its segments at its next change', () => {
+  const { world, run, first, storedAt } = setUp();
+  const limits = world.hosts[first].config.collections;
+  const { inlineBytesMax } = limits;
+  limits.inlineBytesMax = Infinity;
+  assert.deepEqual([run(first, FILL), storedAt(first)], [MEMBERS, []]);
+  limits.inlineBytesMax = inlineBytesMax;
+  assert.equal(run(first, 'sadd more; scard'), MEMBERS + 1);
+  assert.ok(storedAt(first).length > 0);
+});
 
 for (const { type, add, entryOf, pop, size } of [
   {
@@ -258,26 +248,6 @@ for (const { type, add, entryOf, pop, size } of [
     assert.equal(run(first, size), 99);
   });
 }
-
-stories('sorted sets and lists wait for the feature, also in a script and on a strong key', () => {
-  const { world, ask, run } = typed({ holdsFeatures: true, scripts: luaEngine() });
-  restartWith(world, OLDER_FEATURES);
-  const args = { prefix: new TextEncoder().encode('s:') };
-  const isStrong = () => ask(0, { type: 'admin', command: 'strong.add', args }, 1000).result.state;
-  until(world, 'the prefix is strong', () => isStrong() === 'strong', 200);
-  const requests = [
-    'zadd 1 a',
-    'rpush a',
-    "eval return(redis.call('zadd',KEYS[1],1,'a')) 1",
-    "eval return(redis.call('rpush',KEYS[1],'a')) 1",
-  ].flatMap((line, at) => ['k', 's:'].map((start) => [line, { key: keyOfText(start + at) }]));
-  for (const [line, more] of requests) {
-    const { message, results } = ask(0, requestOf(line, more), 500);
-    assert.match(message ?? results[0].text, /feature '?collections/, `${line} on ${more.key}`);
-  }
-  restartWith(world, FEATURES);
-  for (const [line, more] of requests) assert.equal(run(0, line, more), 1);
-});
 
 for (const [fill, entryOf] of Object.entries({
   sadd: (at) => `m${at}`,

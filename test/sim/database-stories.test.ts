@@ -2,15 +2,12 @@
 import * as assert from 'node:assert/strict';
 import { EVERY_DATABASE, databaseKey } from '../../src/core/base/databases.ts';
 import { bytesOfString } from '../../src/core/base/ids.ts';
-import { DATABASES, FEATURES } from '../../src/core/ring/features.ts';
-import { featureAwaitedBy } from '../../src/node/cluster/membership/message-features.ts';
 import { suite } from '../suite.ts';
 import { codeOf } from './cluster.ts';
 import { KEY, typed } from './typed-cluster.ts';
 
 const stories = suite('databases');
 const key = databaseKey(1, KEY);
-const OLDER = FEATURES.filter((feature) => feature !== DATABASES);
 
 stories('a value in any database keeps a prefix plain, and a strong one holds in all', () => {
   const { ask, put, run } = typed();
@@ -29,39 +26,13 @@ stories('a value in any database keeps a prefix plain, and a strong one holds in
   assert.equal(codeOf(take(1)), 'CONDITION_NOT_MET');
 });
 
-stories('beside a release without the feature there is only database 0', () => {
-  const { world, ask, put, run } = typed({ holdsFeatures: true });
-  const restartWith = (ofLast) => {
-    for (const host of world.hosts) world.crash(host);
-    for (const [at, host] of world.hosts.entries()) {
-      host.featureSupport = { features: at === 2 ? ofLast : FEATURES, holdsFeatures: false };
-      world.start(host);
-    }
-    world.clock.advance(8000);
-  };
+stories('a scan lists one database, or all of them', () => {
+  const { world, ask, run } = typed();
   const page = { type: 'scan', partition: world.partitionOf(KEY), limit: 9, timeoutMs: 3000 };
   const scan = (database) => ask(0, { ...page, database }, 500);
-  restartWith(OLDER);
-  assert.deepEqual([run(0, 'incr'), run(0, 'incr', { key })], [1, 'NOT_READY']);
-  for (const { message } of [put(0, 'v', { key }, 500), scan(1)]) {
-    assert.match(message, /feature databases is not enabled yet: upgrade n3/);
-  }
-  assert.deepEqual(scan(EVERY_DATABASE).keys, [KEY]);
-  restartWith(FEATURES);
-  assert.equal(run(0, 'incr', { key }), 1);
+  assert.deepEqual([run(0, 'incr'), run(0, 'incr', { key })], [1, 1]);
   assert.deepEqual([scan(0).keys, scan(1).keys, scan(2).keys], [[KEY], [key], []]);
   assert.deepEqual(scan(EVERY_DATABASE).keys.toSorted(), [KEY, key]);
-});
-
-stories('a peer takes no such key before it has enabled the feature', () => {
-  for (const message of [
-    { type: 'write', key },
-    { type: 'forward', put: { key } },
-    { type: 'deliver', entries: [{ key: KEY }, { key }] },
-  ]) {
-    assert.equal(featureAwaitedBy(message, OLDER), DATABASES);
-    assert.equal(featureAwaitedBy(message, FEATURES), undefined);
-  }
 });
 
 stories.run();

@@ -1,17 +1,20 @@
 /** Cluster features under upgrades, rollbacks, cuts and crashes (RULES B6). */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { enabledIn } from '../../src/core/ring/features.ts';
+import { BASELINE, enabledIn } from '../../src/core/ring/features.ts';
+import { keyOfText } from '../../src/core/base/ids.ts';
+import { DEFAULT_SITE } from '../../src/core/ring/sites.ts';
 import { decodeCbor } from '../../src/wire/cbor.ts';
 import { World } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';
-import { until } from './cluster.ts';
+import { clusterOf, until } from './cluster.ts';
+import { requestOf } from './typed-cluster.ts';
 
 const stories = suite('cluster features');
 
-const OLD = { features: [], holdsFeatures: false };
-const NEW = { features: ['probe'], holdsFeatures: false };
-const HELD = { features: ['probe'], holdsFeatures: true };
+const OLD = { features: BASELINE, holdsFeatures: false, release: undefined };
+const NEW = { features: [...BASELINE, 'probe'], holdsFeatures: false };
+const HELD = { ...NEW, holdsFeatures: true };
 
 /** A world whose nodes run these releases. It checks every commit: format and history agree. */
 const worldOf = (releases, options = {}) => {
@@ -53,6 +56,7 @@ const worldOf = (releases, options = {}) => {
     admin,
     answerOf,
     storedAt: (host) => stored.get(host),
+    storesProbe: (host) => enabledIn(stored.get(host).history ?? []).includes('probe'),
     use: (host) => admin(host, 'features.require', { features: ['probe'] }),
     startAll: () => {
       for (const host of world.hosts) world.start(host);
@@ -75,7 +79,7 @@ stories('a new cluster has them once all founders have met, and a request waits 
   const patient = c.use(b);
   c.world.clock.advance(500);
   c.world.start(late);
-  assert.deepEqual(c.answerOf(patient).result.enabled, ['probe']);
+  assert.deepEqual(c.answerOf(patient).result.enabled, NEW.features.toSorted());
   c.world.clock.advance(6000);
   for (const host of c.world.hosts) {
     const { format, history } = c.storedAt(host);
@@ -105,7 +109,7 @@ stories('during an upgrade a request is refused at once, and told who is behind'
   c.restart(b, NEW);
   c.world.clock.advance(6000);
   assert.ok(a.node.status().notes.some((note) => note.endsWith('yet: upgrade n3')));
-  assert.equal(c.storedAt(a).format, 2);
+  assert.ok(!c.storesProbe(a));
   c.restart(last, NEW);
   until(c.world, 'all have it', () => c.world.hosts.every(isEnabled), 5000);
 });
@@ -161,15 +165,12 @@ stories(
     assert.match(c.answerOf(c.admin(a, 'features.enable')).message, /upgrade n3/);
     c.restart(last, NEW);
     c.world.clock.advance(20_000);
-    assert.deepEqual(
-      c.world.hosts.map((host) => c.storedAt(host).format),
-      [2, 2, 2],
-    );
+    assert.ok(!c.world.hosts.some(c.storesProbe));
     assert.match(
       c.answerOf(c.use(a)).message,
       /n2 started with --hold-features, so run `coterie features enable`/,
     );
-    assert.deepEqual(c.answerOf(c.admin(last, 'features.enable')).result.enabled, ['probe']);
+    assert.ok(c.answerOf(c.admin(last, 'features.enable')).result.enabled.includes('probe'));
     until(c.world, 'all have it', () => c.world.hosts.every(isEnabled), 3000);
   },
 );
@@ -196,7 +197,7 @@ stories('a node that learns of a feature which it lacks stops', () => {
   const c = worldOf([OLD, OLD]);
   const [a, b] = c.world.hosts;
   c.startAll();
-  const head = { lamport: 2, issuer: a.id, sequence: 2, issuedAtMs: 0 };
+  const head = { lamport: 9, issuer: a.id, sequence: 9, issuedAtMs: 0 };
   a.node.sendTo(b.id, {
     type: 'gossip.events',
     events: [{ ...head, type: 'enable', features: ['probe'] }],
@@ -213,11 +214,7 @@ stories('under crashes and loss it is enabled only after the last upgrade, and t
     c.startAll();
     c.world.network.faults.loss = 0.1;
     while (hosts.some((host) => host.featureSupport === OLD)) {
-      assert.deepEqual(
-        hosts.map((host) => c.storedAt(host).format),
-        [2, 2, 2, 2],
-        `seed ${seed}`,
-      );
+      assert.ok(!hosts.some(c.storesProbe), `seed ${seed}`);
       const host = hosts[random.integer(hosts.length)];
       c.world.crash(host, random.integer(2) === 0 ? 'kill' : 'power-loss');
       c.restart(host, random.integer(5) === 0 ? OLD : NEW);
@@ -228,5 +225,57 @@ stories('under crashes and loss it is enabled only after the last upgrade, and t
     until(c.world, `seed ${seed}: all have it`, () => hosts.every(isEnabled), 60_000, 100);
   }
 });
+
+stories('the baseline cannot be held back', () => {
+  const c = worldOf([HELD, HELD, HELD]);
+  c.startAll();
+  for (const { node } of c.world.hosts)
+    assert.deepEqual(node.status().features.enabled, BASELINE.toSorted());
+});
+
+stories('in a forming cluster, requests wait and name the missing founder', () => {
+  const key = keyOfText('k');
+  const rows = { group: key, range: { from: '', reverse: false }, limit: 9 };
+  const others = [
+    { type: 'range', ...rows },
+    { type: 'watch', key },
+    { type: 'subscribe', kind: 'channel', names: [key] },
+  ];
+  // A strong prefix implies `datatypes`, but not that the cluster has formed.
+  for (const [strong, requests] of [
+    [[], [requestOf('incr'), requestOf('lrange 0 -1'), ...others]],
+    [[{ prefix: 'lock:', home: DEFAULT_SITE }], others],
+  ]) {
+    const { ask } = clusterOf({ seed: 1, nodes: 3, strong, isForming: true });
+    for (const request of requests) {
+      const { code, message } = ask(0, { ...request, timeoutMs: 1000 }, 1000);
+      assert.equal(code, 'NOT_READY', request.type);
+      assert.match(message, /still forming: start node n3/);
+    }
+  }
+});
+
+for (const [what, release] of [
+  ['lacks a feature of the baseline', { ...OLD, features: BASELINE.slice(0, -1) }],
+  ['names a release before the oldest', { ...OLD, release: '0.7.9' }],
+]) {
+  stories(`a peer that ${what} is refused, with the upgrade step`, () => {
+    const c = worldOf([NEW, NEW, release]);
+    const [a, , old] = c.world.hosts;
+    c.startAll();
+    c.world.clock.advance(54_000);
+    const step = 'it is older than 0.8.0. Upgrade all nodes to 0.8.0 first, or stop all and';
+    const [note, ...more] = a.node.status().notesByCode['peer-too-old'];
+    assert.deepEqual([note.startsWith(`n1 refuses n3: ${step}`), more], [true, []]);
+    const lines = c.world.transcript.filter((line) => line.includes('n1 warn peer.outdated'));
+    assert.ok(lines.length > 0 && lines.length <= 12, `${lines.length} lines in a minute`);
+    assert.equal(c.storedAt(a).format, 2);
+
+    c.restart(old, NEW);
+    until(c.world, 'all have the features', () => c.world.hosts.every(isEnabled));
+    c.world.clock.advance(6000);
+    assert.equal(a.node.status().notesByCode['peer-too-old'], undefined);
+  });
+}
 
 stories.run();

@@ -142,32 +142,29 @@ stories('anti-entropy repairs single rows of a large group without listing the o
   assert.ok(listed > 0 && listed < 600, `${listed} keys in one answer`);
 });
 
-for (const holdsFeatures of [false, true]) {
-  const how = holdsFeatures ? 'in one piece beside an older release' : 'in spans';
-  stories(`a large leaf of plain keys is compared ${how}`, () => {
-    const { world, until } = started({ holdsFeatures });
-    const { ringView } = world.hosts[0].node;
-    const isInFirstLeaf = (key) => {
-      const { partition, position } = ringView.placeOf(key);
-      return partition === 0 && leafOf(position, 2) === 0;
-    };
-    const keys = upTo(60_000)
-      .map((at) => keyOfText(`k${at}`))
-      .filter(isInFirstLeaf);
-    const record = encodeRecord(recordOf(1, new Uint8Array(1_000_000)), 'with-values');
-    const types = new Set();
-    world.observe((event) => {
-      if (event.type === 'frame')
-        for (const { type } of decodePeerFrame(event.frame)) types.add(type);
-    });
-    world.hosts.forEach(({ id }, at) => {
-      const entries = keys.slice(at === 2 ? 1 : 0, 20).map((key) => ({ key, record }));
-      world.hosts[(at + 1) % 3].node.sendTo(id, { type: 'deliver', batch: 1, round: 0, entries });
-    });
-    until('the repair', () => world.hosts[2].node.recordOf(keys[0]) !== undefined);
-    assert.equal(types.has('span'), !holdsFeatures);
+stories('a large leaf of plain keys is compared in spans', () => {
+  const { world, until } = started({});
+  const { ringView } = world.hosts[0].node;
+  const isInFirstLeaf = (key) => {
+    const { partition, position } = ringView.placeOf(key);
+    return partition === 0 && leafOf(position, 2) === 0;
+  };
+  const keys = upTo(60_000)
+    .map((at) => keyOfText(`k${at}`))
+    .filter(isInFirstLeaf);
+  const record = encodeRecord(recordOf(1, new Uint8Array(1_000_000)), 'with-values');
+  const types = new Set();
+  world.observe((event) => {
+    if (event.type === 'frame')
+      for (const { type } of decodePeerFrame(event.frame)) types.add(type);
   });
-}
+  world.hosts.forEach(({ id }, at) => {
+    const entries = keys.slice(at === 2 ? 1 : 0, 20).map((key) => ({ key, record }));
+    world.hosts[(at + 1) % 3].node.sendTo(id, { type: 'deliver', batch: 1, round: 0, entries });
+  });
+  until('the repair', () => world.hosts[2].node.recordOf(keys[0]) !== undefined);
+  assert.ok(types.has('span'));
+});
 
 stories('a replica that lacks a large group gets it by anti-entropy', () => {
   const { world, give, until } = started();

@@ -4,6 +4,7 @@ import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { World } from '../../src/sim/world/world.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
+import { BASELINE } from '../../src/core/ring/features.ts';
 import { suite } from '../suite.ts';
 import { REAPING, cluster, clusterOf, codeOf, until } from './cluster.ts';
 
@@ -114,7 +115,7 @@ stories('a delete is purged although most members have no link to the leader', (
 stories('an operator enables a held feature over idle links, but not past a silent node', () => {
   const world = new World({ seed: 1, nodes: 8, digest: nodeDigest, config: FEW });
   for (const host of world.hosts) {
-    host.featureSupport = { features: ['probe'], holdsFeatures: true };
+    host.featureSupport = { features: [...BASELINE, 'probe'], holdsFeatures: true };
     world.start(host);
   }
   const [a, far] = [world.hosts[0], world.hosts[4]];
@@ -124,14 +125,14 @@ stories('an operator enables a held feature over idle links, but not past a sile
     let reply;
     world.ask(a, request, (answer) => (reply = answer));
     world.clock.advance(1000);
-    return [reply.type === 'failed', a.node.status().features.enabled];
+    return [reply.type === 'failed', a.node.hasFeature('probe')];
   };
   world.clock.advance(8000);
   world.network.clog(far.name, a.name);
-  assert.deepEqual(enable(), [true, []]);
+  assert.deepEqual(enable(), [true, false]);
   world.clock.advance(6000);
   world.network.heal();
-  assert.deepEqual(enable(), [false, ['probe']]);
+  assert.deepEqual(enable(), [false, true]);
 });
 
 stories('peers in a far site stay healthy while their links close and open again', () => {

@@ -186,13 +186,6 @@ stories('deleted and expired typed keys are reaped, and begin again from nothing
   assert.equal(run(1, 'incr'), 1);
 });
 
-stories('while the feature is held back an operation may read, but not write', () => {
-  const { run, put, ask } = typed({ holdsFeatures: true });
-  put(0, 'v');
-  assert.equal(run(1, 'get'), 'v');
-  assert.match(ask(1, requestOf('append !')).message, /feature datatypes is not enabled/);
-});
-
 stories('a removal that finds nothing is on as many disks as it asks for', () => {
   const { world, run, first, second } = typed({ config: { flushIntervalMs: 5000 } });
   run(first, 'sadd a b', { w: 3, dw: 3 });

@@ -302,8 +302,6 @@ stories('requests beyond a limit, or before the feature, are refused', () => {
   assert.match(open(0, numbers(1025), 'pattern').message, /1024 different subscription patterns/);
   assert.equal(publish(0, 'x', '0'), 0);
   assert.equal(publish(0, 'x'.repeat(MiB + 1)), 'VALUE_TOO_LARGE');
-  const held = setUp({ holdsFeatures: true });
-  assert.deepEqual([held.publish(0, 'x'), held.open(0).code], ['NOT_READY', 'NOT_READY']);
 });
 
 stories('the inspector follows a subscription and a message from node to node', () => {

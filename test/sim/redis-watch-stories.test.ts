@@ -2,7 +2,6 @@
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { bytesOfString, keyOfText } from '../../src/core/base/ids.ts';
-import { FEATURES, REDIS_WATCH } from '../../src/core/ring/features.ts';
 import { DEFAULT_SITE } from '../../src/core/ring/sites.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { RedisPort, factsOf } from '../../src/redis/redis-port.ts';
@@ -125,20 +124,6 @@ stories('a strong key without a majority commits nothing, though WATCH is ignore
   world.network.heal();
   world.clock.advance(10_000);
   assert.deepEqual([client.call(...WRITE), client.call('GET k')], [NIL, 'nil']);
-});
-
-stories('while a node lacks the feature, WATCH is unknown and no guard is sent', () => {
-  const world = new World({ seed: 1, nodes: 3, digest: nodeDigest });
-  const features = FEATURES.filter((each) => each !== REDIS_WATCH);
-  world.hosts[2].featureSupport = { features, holdsFeatures: false };
-  for (const host of world.hosts) world.start(host);
-  world.clock.advance(8000);
-  const client = connect(world, 0);
-  assert.match(client.call('WATCH k'), /^-ERR unknown command 'WATCH'.*redis-watch/);
-  assert.deepEqual(client.call(...WRITE), COMMITTED);
-  const guarded = send(world, 0, requestOf('keyversion x; set v', { key: keyOfText('other') }));
-  world.clock.advance(100);
-  assert.equal(codeOf(guarded.reply), 'NOT_READY');
 });
 
 stories('a WATCH at a node that is still starting guards its transaction', () => {

@@ -7,7 +7,7 @@ import type { RepairStatus } from '../../src/node/repair/anti-entropy/repair-com
 import { checkTrees, rootsAreEqual } from '../../src/sim/checkers/checks.ts';
 import type { Host, World } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';
-import { NO_LOG, cluster, codeOf, olderCluster } from './cluster.ts';
+import { NO_LOG, cluster, codeOf, withoutStreams } from './cluster.ts';
 
 const repair = suite('replicas heal');
 
@@ -384,22 +384,24 @@ repair('whoever goes away in the middle of a comparison keeps nobody waiting', (
   assert.ok(others.every(isAsked));
 });
 
-repair('nor does one that goes away while the comparison rests between two batches', () => {
-  const c = olderCluster(3, 1, { repairPaceMs: 60_000 });
-  putAll(c);
-  const [a, b, wiped] = c.world.hosts as [Host, Host, Host];
-  c.world.crash(wiped);
-  wiped.disk.wipe();
-  c.world.start(wiped);
-  const pulledFrom = (peer: Host): boolean => (repairOf(wiped, peer)?.pulled ?? 0) > 0;
-  until(c.world, 'the first batch', () => pulledFrom(a) || pulledFrom(b));
-  c.world.clock.advance(1000);
-  const [gone, other] = pulledFrom(a) ? [a, b] : [b, a];
-  assert.ok(!pulledFrom(other), 'one after the other');
-  c.world.crash(gone);
-  c.world.clock.advance(1000);
-  assert.ok(pulledFrom(other));
-});
+repair('nor does one that goes away while the comparison rests between two batches', () =>
+  withoutStreams(() => {
+    const c = cluster(3, 1, { repairPaceMs: 60_000 });
+    putAll(c);
+    const [a, b, wiped] = c.world.hosts as [Host, Host, Host];
+    c.world.crash(wiped);
+    wiped.disk.wipe();
+    c.world.start(wiped);
+    const pulledFrom = (peer: Host): boolean => (repairOf(wiped, peer)?.pulled ?? 0) > 0;
+    until(c.world, 'the first batch', () => pulledFrom(a) || pulledFrom(b));
+    c.world.clock.advance(1000);
+    const [gone, other] = pulledFrom(a) ? [a, b] : [b, a];
+    assert.ok(!pulledFrom(other), 'one after the other');
+    c.world.crash(gone);
+    c.world.clock.advance(1000);
+    assert.ok(pulledFrom(other));
+  }),
+);
 
 repair('an operator who names a partition this node has no part in is told whom to ask', () => {
   const c = cluster(4, 1);

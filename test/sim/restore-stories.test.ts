@@ -128,15 +128,13 @@ stories('a page takes no strong key, and no collection that has segments', () =>
   assert.match(send(0, [rowOf(large)]).message, /is a large collection/);
 });
 
-stories('no page is taken without its features, or on a full disk', () => {
-  const { world, rowOf, send, holds, put } = setUp({ holdsFeatures: true });
-  const row = rowKey(K, 'a');
-  assert.match(send(0, [rowOf(recordOf('saved'), row)]).message, /feature groups/);
+stories('no page is taken on a full disk', () => {
+  const { world, rowOf, send, holds, put } = setUp();
   world.hosts[1].disk.fillUp(DEFAULT_CONFIG.replica.freeBytesMin / 2);
   // A node measures its disk after each commit.
   put(0, 'other', { key: keyOfText('other') }, 1000);
   assert.equal(codeOf(send(1, [rowOf(recordOf('saved'))])), 'INSUFFICIENT_STORAGE');
-  assert.deepEqual([holds(0, row), holds(1)], [false, false]);
+  assert.equal(holds(1), false);
 });
 
 stories('a node that holds no copy takes nothing, and its answer does not count', () => {

@@ -1,11 +1,13 @@
 import * as assert from 'node:assert/strict';
+import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { rowKey } from '../../src/core/base/row-keys.ts';
 import { obstaclesAmong } from '../../src/node/clients/admin/safety.ts';
 import { Peers } from '../../src/node/cluster/peers/peers.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { cutOff, hostsOf } from '../../src/sim/world/sites.ts';
-import type { World, WorldOptions } from '../../src/sim/world/world.ts';
+import { World } from '../../src/sim/world/world.ts';
+import type { WorldOptions } from '../../src/sim/world/world.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
 import { REAPING, clusterOf, codeOf, until } from './cluster.ts';
@@ -209,15 +211,11 @@ stories('a new site refuses clients until it is filled, and its data crosses onc
   assert.ok(crossed['pageBytes']! < 1.5 * 40 * 600, `${crossed['pageBytes']} bytes crossed`);
 });
 
-stories('no site is added while the feature is held back', () => {
-  const { world } = clusterOf({
-    seed: 1,
-    nodes: 6,
-    founders: 3,
-    sites: GROWING,
-    holdsFeatures: true,
-  });
-  assert.match(addUs(world)!, /the cluster feature sites is not enabled yet/);
+stories('no site is added to a cluster that is still forming', () => {
+  const world = new World({ seed: 1, nodes: 6, founders: 3, sites: GROWING, digest: nodeDigest });
+  for (const host of world.hosts.toSpliced(2, 1)) world.start(host);
+  world.clock.advance(3000);
+  assert.match(addUs(world)!, /the cluster feature sites is not enabled yet: n3 cannot/);
 });
 
 stories('a site that has lost every disk answers no read until another has refilled it', () => {

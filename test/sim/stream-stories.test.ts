@@ -10,7 +10,7 @@ import { checkTrees } from '../../src/sim/checkers/checks.ts';
 import { HASTY_LOG } from '../../src/sim/world/world.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
-import { NO_LOG, REAPING, clusterOf, codeOf, until } from './cluster.ts';
+import { NO_LOG, REAPING, clusterOf, codeOf, until, withoutStreams } from './cluster.ts';
 
 const stories = suite('streams');
 
@@ -135,15 +135,17 @@ stories('a join brings each row once, past the log and without the actor of its 
   assert.equal(given[0] + given[1] + given[2], owned.length);
 });
 
-stories('with features held back, a join sends no message of streams', () => {
-  const c = filled({ nodes: 4, founders: 3, holdsFeatures: true });
-  join(c, 'n4');
-  c.world.clock.advance(100);
-  untilSettled(c);
-  assertHolds(c.world.hosts[3], 'old');
-  assert.deepEqual([...c.sent('compare'), ...c.sent('page.ask')], []);
-  assert.ok(c.sent('fetched').length > 0 && c.sent('offer').length > 0);
-});
+stories('without streams, anti-entropy fills a node that joins', () =>
+  withoutStreams(() => {
+    const c = filled({ nodes: 4, founders: 3 });
+    join(c, 'n4');
+    c.world.clock.advance(100);
+    untilSettled(c);
+    assertHolds(c.world.hosts[3], 'old');
+    assert.deepEqual(c.sent('page.ask'), []);
+    assert.ok(c.sent('fetched').length > 0);
+  }),
+);
 
 stories('of a second source it fetches only the rows that differ', () => {
   const replica = { ...DEFAULT_CONFIG.replica, hintsMax: 0 };

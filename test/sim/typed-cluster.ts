@@ -38,7 +38,7 @@ export const send = (world, at, request) => {
 export const typed = (options = {}) => {
   const made = clusterOf({ seed: 1, nodes: 3, ...options });
   const { world } = made;
-  if (options.holdsFeatures !== true) world.clock.advance(5000);
+  world.clock.advance(5000);
   const run = (at, line, more = {}, waitMs = 500) =>
     lastOf(made.ask(at, requestOf(line, more), waitMs));
   const [owner] = world.hosts[0].node.ringView.ownersOf(KEY);

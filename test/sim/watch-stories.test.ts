@@ -399,13 +399,6 @@ stories('is refused beyond the limit of the node, with a bad R, and without a qu
   assert.equal(watch(0, 'k').last.degraded, true);
 });
 
-stories('is refused while the cluster feature is held back', () => {
-  const { ask } = setUp({ holdsFeatures: true });
-  const { code, message } = ask(0, { type: 'watch', key: keyOf('k'), ...TERMS });
-  assert.equal(code, 'NOT_READY');
-  assert.match(message, /the cluster feature watch is not enabled/);
-});
-
 stories('XState runs a watcher as the compiled chart does', () => {
   const { write, watchRoom } = setUp({ actorHost: 'stock' });
   const room = watchRoom(0);

@@ -1,15 +1,15 @@
-/** A rolling upgrade from each release that has sites, groups, watches, typed and strong keys. */
+/** A rolling upgrade from each supported release, with sites, groups, watches, typed and strong keys. */
 import * as assert from 'node:assert/strict';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually } from '../eventually.ts';
-import { RELEASES } from '../release/build.ts';
+import { SUPPORTED } from '../release/build.ts';
 import { checkCollections, writeCollections } from '../release/sample-collections.ts';
 import { checkRows, writeRows } from '../release/sample-rows.ts';
 import { PREFIXES, checkKeys, writeKeys } from '../release/sample-strong.ts';
 import { checkSample, writeSample } from '../release/sample.ts';
 import { suite } from '../suite.ts';
-import { buildRelease, ofThisTier, today, withCluster } from './clusters.ts';
+import { buildRelease, today, withCluster } from './clusters.ts';
 import {
   clientMessages,
   keyWorkloads,
@@ -52,20 +52,16 @@ const upgradeUnderLoad = async (release, commit, { urls, start, settled, running
     ...clients.flatMap(([name, db]) => clientWorkloads(db, name, commit)),
     ...redisWorkloads(redisUrlOf, commit),
   ];
-  const { enabled } = (await oldClient.status()).features;
-  const hasCollections = enabled.includes('collections');
-  if (hasCollections) {
-    await writeCollections(oldClient);
-    workloads.push(
-      ...clients.flatMap(([name, db]) => keyWorkloads(db, name)),
-      await clientMessages(oldClient, newClient, 'to-new'),
-      await clientMessages(newClient, oldClient, 'to-old'),
-      await clientMessages(newClient, farClient, 'to-far'),
-      redisMessages(redisUrlOf, 'to-redis'),
-    );
-  }
-  // Not on a strong key: on a busy machine, and at old nodes, that may time out (limitations.md).
-  if (enabled.includes('transactions')) workloads.push(redisTransactions(redisUrlOf, siteOf));
+  await writeCollections(oldClient);
+  workloads.push(
+    ...clients.flatMap(([name, db]) => keyWorkloads(db, name)),
+    await clientMessages(oldClient, newClient, 'to-new'),
+    await clientMessages(newClient, oldClient, 'to-old'),
+    await clientMessages(newClient, farClient, 'to-far'),
+    redisMessages(redisUrlOf, 'to-redis'),
+    // Not on a strong key: on a busy machine, that may time out (limitations.md).
+    redisTransactions(redisUrlOf, siteOf),
+  );
   const load = startLoad(workloads);
   const restart = async (at, build) => {
     restarting = at;
@@ -91,7 +87,7 @@ const upgradeUnderLoad = async (release, commit, { urls, start, settled, running
   await checkSample(farClient, old);
   await checkRows(farClient, old);
   await checkKeys(oldClient);
-  if (hasCollections) await checkCollections(oldClient);
+  await checkCollections(oldClient);
   const run = (...args) => release.cli([...args, '--url', urls[0]]);
   assert.equal((await run('get', 'founded:value')).stdout, 'text\n');
   assert.equal((await run('status', '--every-node')).code, 0);
@@ -105,7 +101,7 @@ const backUpMeanwhile = async (release, { dir, urls, start, settled, running }) 
   await writeSample(db, old);
   await writeRows(db, old);
   await writeKeys(db);
-  if ((await db.status()).features.enabled.includes('collections')) await writeCollections(db);
+  await writeCollections(db);
   let first;
   for (const upgraded of [[], [0], [1, 2]]) {
     for (const at of upgraded) {
@@ -126,7 +122,7 @@ const backUpMeanwhile = async (release, { dir, urls, start, settled, running }) 
   assert.match(first, /"key":"founded:value"/);
 };
 
-for (const commit of ofThisTier(RELEASES.slice(1))) {
+for (const commit of SUPPORTED) {
   upgrade(`${commit}: no request is refused, and no write is lost or applied twice`, async () => {
     const release = await buildRelease(commit);
     return withCluster(release, (cluster) => upgradeUnderLoad(release, commit, cluster), TWO_SITES);

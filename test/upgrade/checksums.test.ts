@@ -2,14 +2,13 @@
 import * as assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { flipIn } from '../live/data-file.ts';
-import { RELEASES } from '../release/build.ts';
+import { SUPPORTED } from '../release/build.ts';
 import { suite } from '../suite.ts';
-import { buildRelease, ofThisTier, scratch, today } from './clusters.ts';
+import { buildRelease, scratch, today } from './clusters.ts';
 
 const checksums = suite('checksums across a rollback');
 
-// The first and the last without checksums, and the two newest, stand for all.
-for (const commit of ofThisTier([RELEASES[0], 'd244c345', ...RELEASES.slice(-2)])) {
+for (const commit of SUPPORTED) {
   checksums(`${commit} compacts, runs and crashes between two upgrades`, async () => {
     const release = await buildRelease(commit);
     const dir = join(scratch, `data-${commit}`);
@@ -22,7 +21,7 @@ for (const commit of ofThisTier([RELEASES[0], 'd244c345', ...RELEASES.slice(-2)]
     /** Each life changes the history, by the address that it announces, and most of `meta`. */
     const live = async (build, signal) => {
       const flags = ['--id=n1', `--data=${dir}`, '--listen=127.0.0.1:0', '--cluster=guarded'];
-      const node = await build.start(build === today ? [...flags, '--hold-features'] : flags);
+      const node = await build.start(flags);
       try {
         await succeeds(today, 'put', `k${++lives}`, 'kept', '--url', node.url);
         assert.match(await succeeds(today, 'get', 'k1', '--url', node.url), /kept/);

@@ -6,8 +6,7 @@ import { join } from 'node:path';
 import { buildCommit } from '../../bench/support/commit.ts';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { eventually } from '../eventually.ts';
-import { RELEASES, ROOT, buildAt, isSettled } from '../release/build.ts';
-import { IS_GATE } from '../runner/tiers.ts';
+import { ROOT, buildAt, isSettled } from '../release/build.ts';
 
 export const today = buildAt(ROOT);
 export const scratch = mkdtempSync(join(tmpdir(), 'coterie-upgrade-'));
@@ -30,9 +29,6 @@ export const buildRelease = async (commit) => {
   writeFileSync(built, '');
   return buildAt(cwd);
 };
-
-/** The gate upgrades only from the newest release. */
-export const ofThisTier = (commits) => (IS_GATE ? RELEASES.slice(-1) : commits);
 
 /** Runs `body` with a cluster of `build`, and kills whatever still runs after it. */
 export const withCluster = async (

@@ -1,9 +1,9 @@
-/** The client and the command of every release, against one cluster of today's build. */
+/** The client and the command of each supported release, against one cluster of today's build. */
 import * as assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { LiveCluster } from '../live/harness.ts';
-import { RELEASES, releasesFrom } from '../release/build.ts';
+import { SUPPORTED } from '../release/build.ts';
 import { checkCollections, writeCollections } from '../release/sample-collections.ts';
 import { checkRows, writeRows } from '../release/sample-rows.ts';
 import { checkSample, writeSample } from '../release/sample.ts';
@@ -57,32 +57,25 @@ const runWorkloads = async (workloads, old) => {
   }
 };
 
-/** By the first release that has them: command lines, and what they print. `@` is a prefix. */
-const COMMANDS = {
-  f69e112: [
-    ['put @k one', /applied/],
-    ['get @k', /^one$/],
-    ['scan @', /:k$/],
-    ['explain @k', /^n3 +owner/m],
-    ['delete @k', /applied|deleted/],
-    ['status --every-node', /^n3 .*ws:/m],
-    ['hints --json', /"targets"/],
-    ['top-keys --json', /"keys"/],
-  ],
-  '515f42c3': [
-    ['increment @count', /^1$/],
-    ['range room', /is carol/],
-    ['features', /^enabled: .*strong/],
-    ['strong list', /strong:/],
-  ],
-  '4064d1e8': [
-    ['set @string two --ttl 1h', /^/],
-    ['get @string', /^two$/],
-  ],
-};
+/** Command lines, and what they print. `@` is a prefix. */
+const COMMANDS = [
+  ['put @k one', /applied/],
+  ['get @k', /^one$/],
+  ['scan @', /:k$/],
+  ['explain @k', /^n3 +owner/m],
+  ['delete @k', /applied|deleted/],
+  ['status --every-node', /^n3 .*ws:/m],
+  ['hints --json', /"targets"/],
+  ['top-keys --json', /"keys"/],
+  ['increment @count', /^1$/],
+  ['range room', /is carol/],
+  ['features', /^enabled: .*strong/],
+  ['strong list', /strong:/],
+  ['set @string two --ttl 1h', /^/],
+  ['get @string', /^two$/],
+];
 
-for (const commit of RELEASES) {
-  const isFrom = (first) => releasesFrom(first).includes(commit);
+for (const commit of SUPPORTED) {
   const release = await buildRelease(commit);
   const library = await release.load('./client');
 
@@ -93,10 +86,8 @@ for (const commit of RELEASES) {
       await writeSample(prefixed(old, name), library);
       await checkSample(prefixed(old, name), library);
       await checkSample(prefixed(db, name), current);
-      if (!isFrom('515f42c3')) continue;
       await checkRows(old, library);
       await runWorkloads(clientWorkloads(old, name), old);
-      if (!isFrom('4064d1e8')) continue;
       await checkCollections(old);
       const heard = await clientMessages(db, old, `${name}:in`);
       const published = await clientMessages(old, db, `${name}:out`);
@@ -104,27 +95,21 @@ for (const commit of RELEASES) {
     }
   });
 
-  if (isFrom('055cc55b')) {
-    clients(`${commit}: a token that it signs has its rights, and no others`, async () => {
-      const privateKey = readFileSync(keyFile, 'utf8');
-      const claims = { issuer: 'shop', subject: commit, roles: [`write:user:${commit}:`] };
-      const sign = () => library.signToken({ privateKey, ...claims, ttlMs: 600_000 });
-      await using holder = connectWith(library, { token: sign });
-      await runWorkloads(keyWorkloads(holder, `user:${commit}:key`, 0), holder);
-      await assert.rejects(holder.put('user:other', 'v'), { code: 'FORBIDDEN' });
-    });
-  }
+  clients(`${commit}: a token that it signs has its rights, and no others`, async () => {
+    const privateKey = readFileSync(keyFile, 'utf8');
+    const claims = { issuer: 'shop', subject: commit, roles: [`write:user:${commit}:`] };
+    const sign = () => library.signToken({ privateKey, ...claims, ttlMs: 600_000 });
+    await using holder = connectWith(library, { token: sign });
+    await runWorkloads(keyWorkloads(holder, `user:${commit}:key`, 0), holder);
+    await assert.rejects(holder.put('user:other', 'v'), { code: 'FORBIDDEN' });
+  });
 
   clients(`${commit}: its command reads, writes and shows the cluster`, async () => {
     const env = { COTERIE_URL: cluster.urls[0], COTERIE_TOKEN: token };
-    const run = (...args) =>
-      outputOf(release, [...args, isFrom('4064d1e8') ? '--timeout=30s' : '--timeout=30000'], env);
-    const lines = Object.entries(COMMANDS).flatMap(([first, some]) => (isFrom(first) ? some : []));
-    for (const [line, output] of lines) {
+    const run = (...args) => outputOf(release, [...args, '--timeout=30s'], env);
+    for (const [line, output] of COMMANDS) {
       assert.match(await run(...line.replace('@', `command:${commit}:`).split(' ')), output);
     }
-    // An earlier command cannot store all that this cluster holds.
-    if (!isFrom('4064d1e8')) return;
     const backup = join(scratch, `backup-${commit}`);
     await run('backup', backup);
     assert.match(await outputOf(today, ['export', backup, `--prefix=command:${commit}`]), /"two"/);

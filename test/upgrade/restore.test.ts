@@ -1,10 +1,10 @@
 /** Today's `coterie restore` against released nodes, and a released one against today's nodes. */
 import * as assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { RELEASES, keptOf } from '../release/build.ts';
+import { RELEASES, SUPPORTED, keptOf } from '../release/build.ts';
 import { checkSample } from '../release/sample.ts';
 import { suite } from '../suite.ts';
-import { buildRelease, ofThisTier, today, withCluster } from './clusters.ts';
+import { buildRelease, today, withCluster } from './clusters.ts';
 
 const restores = suite('restores beside a release');
 const library = await today.load('./client');
@@ -14,8 +14,7 @@ const check = async (url, options) => {
   await checkSample(db, library, options).finally(() => db.close());
 };
 
-// The first and the last release that restore without pages, and the two newest, stand for all.
-for (const commit of ofThisTier([RELEASES[0], 'd244c345', ...RELEASES.slice(-2)])) {
+for (const commit of SUPPORTED) {
   const release = await buildRelease(commit);
   const restore = (build, url, ...args) =>
     build.cli(['restore', join(keptOf(RELEASES[0]), 'backup'), '--url', url, ...args]);
@@ -27,7 +26,7 @@ for (const commit of ofThisTier([RELEASES[0], 'd244c345', ...RELEASES.slice(-2)]
       assert.equal(failed.code, 4, failed.stdout);
       assert.match(failed.stderr, /n2 \(.*n3 \(/);
 
-      await start(1, today, ['--hold-features']);
+      await start(1, today);
       const restored = await restore(today, urls[0]);
       assert.equal(restored.code, 0, restored.stderr);
       assert.match(restored.stdout, /\nn3 missed/);

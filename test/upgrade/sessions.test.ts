@@ -2,11 +2,10 @@
 import * as assert from 'node:assert/strict';
 import { PROGRAMS, linkCoterie, runProgram } from '../doc-programs.ts';
 import { suite } from '../suite.ts';
-import { buildRelease, today, withCluster } from './clusters.ts';
+import { today, withCluster } from './clusters.ts';
 
 const sessions = suite('sessions of 0.3.0');
 
-const release = await buildRelease('d36b020d');
 const program = PROGRAMS.find(({ file }) => file === 'convert-sessions.mjs');
 const KEYS = Array.from({ length: 120 }, (_, at) => `session:${at}`);
 const HOUR_MS = 3_600_000;
@@ -21,10 +20,12 @@ const options = { addresses: 'given', timeoutMs: 30_000 };
 const isPlain = async (db, key) =>
   (await db.operate(key, [['noplain']])).results[0].type === 'error';
 
+/** A client of 0.3.0 renewed a session by putting it again. */
 const leaveSessions = async (old) => {
   for (const [at, key] of KEYS.entries()) {
     await old.set(key, key, { ttlMs: HOUR_MS });
-    await old.expire(key, (at + 1) * HOUR_MS);
+    const { context } = await old.get(key);
+    await old.put(key, key, { context, ttlMs: (at + 1) * HOUR_MS });
   }
   for (const value of ['older', 'newer']) await old.put('session:endless', value);
   const { context } = await old.put('session:ended', 'first');
@@ -33,9 +34,9 @@ const leaveSessions = async (old) => {
 };
 
 const convert = async ({ dir, urls }) => {
-  const old = (await release.load('./client')).connect(urls[0], options);
-  await leaveSessions(old).finally(() => old.close());
   const { connect } = await today.load('./client');
+  const old = connect(urls[0], options);
+  await leaveSessions(old).finally(() => old.close());
   const clients = urls.map((url) => connect(url, { ...options, coordination: 'server' }));
   const [db] = clients;
   try {

@@ -3,9 +3,9 @@ import * as assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually } from '../eventually.ts';
-import { releasesFrom } from '../release/build.ts';
+import { SUPPORTED } from '../release/build.ts';
 import { suite } from '../suite.ts';
-import { buildRelease, ofThisTier, scratch, today, withCluster } from './clusters.ts';
+import { buildRelease, scratch, today, withCluster } from './clusters.ts';
 import { clientMessages, keyWorkloads } from './later-workloads.ts';
 import { STRONG, clientWorkloads, startLoad } from './workloads.ts';
 
@@ -100,7 +100,7 @@ const upgradeUnderLoad = async (release, commit, { token, privateKey }, cluster)
   await load.check(operator);
 };
 
-for (const commit of ofThisTier(releasesFrom('055cc55b'))) {
+for (const commit of SUPPORTED) {
   upgrade(
     `${commit}: holders keep their rights, watches and contexts, and lose no write`,
     async () => {

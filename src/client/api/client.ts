@@ -555,7 +555,7 @@ export class Client {
     expected(await this.#traced('repair', name, () => this.#executor.one(build, options)), 'done');
   }
 
-  /** The cluster as the connected node sees it. A node of an older release may lack some fields. */
+  /** The cluster as the connected node sees it. */
   async status(options: OperationOptions = {}): Promise<Status> {
     const reply = await this.#traced('status', undefined, () =>
       this.#executor.one(() => ({ type: 'status' }), markedAs('admitted', options)),

@@ -42,7 +42,7 @@ export const expected = <T extends Answered['type']>(
 
 /** Whether a write was refused, and is nowhere, since the key is not as its writer had read it. */
 export const isConflict = (error: unknown): boolean => {
-  // Not `instanceof`: an adapter may have a client of an earlier release.
+  // Not `instanceof`: an adapter may have a client from another copy of the package.
   const { code, outcome } = (error ?? {}) as Partial<CoterieError>;
   return code === 'CONDITION_NOT_MET' && outcome === 'refused';
 };

@@ -76,7 +76,7 @@ export class SiteChoice {
   /** Records the addresses that the sender of `welcome` advertises. */
   learn({ site = DEFAULT_SITE }: WelcomeReply, addresses: readonly string[]): void {
     for (const seed of this.#seeds) if (addresses.includes(seed)) this.#siteOfSeed.set(seed, site);
-    // Older nodes send no addresses with their pushes: keep those we know.
+    // The holder of a signed token is told no addresses, and keeps those that it knows.
     if (this.#parts.addresses === 'given' || addresses.length === 0) return;
     this.#told.set(site, addresses.filter(isAddress));
   }

@@ -393,7 +393,7 @@ export class Workload {
   }
 }
 
-/** As the client library asks. One operation in four is that of an older client, which never does. */
+/** As the client library asks. One operation in four does not, as with `degraded: false`. */
 const degradationOf = ({ index, kind, onlyIf }: OperationPlan): Degradation | undefined => {
   if (index % 4 === 0 || kind === 'delete') return undefined;
   if (kind === 'read') return 'one-owner';

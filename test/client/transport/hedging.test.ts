@@ -15,11 +15,11 @@ const last = (side) => side.heard.at(-1).request;
 const typesOf = (side) => side.heard.splice(0).map(({ request }) => request.type);
 
 /** All three nodes own every key. The client talks to `a`, and has timed so many reads and saves. */
-const warm = async (requests = 100, older = undefined) => {
+const warm = async (requests = 100) => {
   const md5 = () => new Uint8Array(16);
   const transportTo = (seeds, options) =>
     new RingTransport(seeds, { ...options, md5, gets: 'owner', hedging: true });
-  const welcomeOf = (node) => (node === older ? {} : { limits: { hedgesPercentMax: 10 } });
+  const welcomeOf = () => ({ limits: { hedgesPercentMax: 10 } });
   const made = world(['ws://a:1'], {}, transportTo, { welcomeOf });
   const { client, clock, dialled, learn } = made;
   learn.push(...NODES.map(({ address }) => address));
@@ -174,15 +174,6 @@ hedging('a client that has written with W = 1 stays with its node', async () => 
   void client.get('k');
   await clock.advance(1000);
   assert.deepEqual(b.heard, []);
-});
-
-hedging('nothing is hedged from or to a node of an older release', async () => {
-  for (const older of ['a', 'b']) {
-    const { client, clock, b } = await warm(100, older);
-    void client.get('k');
-    await clock.advance(1000);
-    assert.deepEqual(b.heard, []);
-  }
 });
 
 hedging('no request overtakes an open or abandoned put of its key', async () => {

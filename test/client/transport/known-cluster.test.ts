@@ -206,4 +206,21 @@ known('one node can be demanded only of a client that keeps to its addresses', (
   assert.throws(() => connect('ws://127.0.0.1:1', { node: 'n1' }), /node needs addresses: 'given'/);
 });
 
+for (const [what, welcome, code] of [
+  ['0.6.0', { release: undefined, limits: {} }, 'UNSUPPORTED_VERSION'],
+  ['a release before the oldest', { release: '0.7.9' }, 'UNSUPPORTED_VERSION'],
+  ['0.8.0', { release: undefined, limits: { hedgesPercentMax: 10 } }, undefined],
+  ['0.10.0', { release: '0.10.0' }, undefined],
+]) {
+  known(`a node of ${what} is ${code === undefined ? 'used' : 'refused'}`, async () => {
+    const w = world(['ws://a:1']);
+    const pass = greeting(w, { 'ws://a:1': welcome });
+    let error;
+    w.client.put('cart', 'milk').catch((thrown) => (error = thrown));
+    await pass(500);
+    assert.deepEqual([error?.code, putsHeard(w.dialled[0]).length], [code, code ? 0 : 1]);
+    if (code) assert.match(error.message, /a is older than 0\.8\.0\. Upgrade all nodes/);
+  });
+}
+
 known.run();

@@ -5,7 +5,7 @@
  *   operator ── relay {node: n2, command} ──▶ n1 ── admin.ask ──▶ n2
  *            ◀── {result} or {failed} ──────────── admin.answered ──
  *
- * The first node checks the operator's token. An older node skips the message, which then times out.
+ * The first node checks the operator's token.
  */
 import type { ErrorCode } from '../../../core/base/errors.ts';
 import type { NodeId } from '../../../core/base/ids.ts';

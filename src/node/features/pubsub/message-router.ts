@@ -132,7 +132,7 @@ export class MessageRouter {
     if (sequence <= (this.#heard.get(start) ?? this.#heardBefore.get(start) ?? 0)) return;
     this.#heard.set(start, sequence);
     for (const peer of onward) this.#budgets.send(peer, { ...published, onward: [] });
-    // A node without `redisSentinel`, or of an older release, lets its clients publish these.
+    // A node without `redisSentinel` lets its clients publish these.
     if (this.#dependencies.isSentinel && isSentinelEvent(message.kind, message.channel)) return;
     const work = this.#deliverToMatching(message);
     this.#arrivals.add({ work, done: [], before: undefined, after: undefined });

@@ -31,7 +31,7 @@ type Dependencies = Pick<NodeBasics, 'trace'> & {
 type KeptToken = { readonly untilMs: number; claimant?: StartId };
 
 const TOKEN_MS = knob('restart.tokenMs', 600_000, [500, 3000]);
-/** A keeper that lacks the token does not answer, and neither does an older release. */
+/** A keeper that lacks the token does not answer. */
 const CLAIMS_MAX = knob('restart.claimsMax', 10, [1, 2]);
 
 export const restartTokens = (dependencies: Dependencies): Capability => {

@@ -5,8 +5,7 @@ import { suite } from '../../../suite.ts';
 
 const steps = suite('the next step of an operation');
 
-const N2 = { node: 'n2', isAwaited: false, knowsStamps: true };
-const OLDER = { ...N2, knowsStamps: false };
+const N2 = { node: 'n2', isAwaited: false };
 const LOST = { passedOver: [], lost: { node: 'n3', stamp: { time: 1, count: 0, id: 'a' } } };
 const LONE_SET = {
   self: 'n1',
@@ -22,11 +21,9 @@ const TABLE = [
   ['a lone SET for another node', {}, { node: 'n2', stamp: 'new' }],
   ['any other operation', { takesStamp: false }, { node: 'n2' }],
   ['a SET for this node', { applier: { ...N2, node: 'n1' } }, { node: 'n1' }],
-  ['a SET for an older release', { applier: OLDER }, { node: 'n2' }],
   ['a SET of a busy key', { others: 'under way' }, { node: 'n2' }],
   ['an overtaken SET', { attempts: { passedOver: [], wasOvertaken: true } }, { node: 'n2' }],
   ['a lost SET', { attempts: LOST, others: 'under way' }, { node: 'n2', stamp: 'same' }],
-  ['a lost SET for an older release', { attempts: LOST, applier: OLDER }, 'refuse'],
   ['one behind a held operation', { others: 'blocking' }, 'wait'],
   [
     'one behind a held operation, without a node',

@@ -95,7 +95,7 @@ export const startedNode = () => {
     nextNumber: numbers(),
     behind: new BehindOwners(clock),
     completeness: { isComplete: () => true },
-    phases: { isCatchingUp: () => false, catchesUp: () => true },
+    phases: { isCatchingUp: () => false },
     admission: { begin: () => undefined, grant: () => 0 },
     events: { leavesSuspected: () => undefined },
     takesPart: () => true,

@@ -77,7 +77,6 @@ const filling = (refusal) => {
       completeness,
       defaultW: 2,
       movesArePaused: () => false,
-      streamsAreEnabled: () => false,
     }),
     replica: { takeAll: () => store.refusal === undefined, read: () => recordOf(1) },
     admission: { begin: () => undefined, grant: () => 0 },

@@ -7,6 +7,7 @@ import { Rebuild } from '../../../../src/node/repair/streaming/rebuild.ts';
 import { RingView } from '../../../../src/node/runtime/ring/ring-view.ts';
 import { NO_RING } from '../../../../src/node/runtime/ring/rings.ts';
 import type { Ring } from '../../../../src/node/runtime/ring/rings.ts';
+import { encodeHashes } from '../../../../src/core/merkle/merkle.ts';
 import { Completeness } from '../../../../src/node/requests/replica/completeness.ts';
 import type { RecordStore } from '../../../../src/node/storage/store/record-store.ts';
 import type { StorageOp } from '../../../../src/ports/storage.ts';
@@ -70,12 +71,15 @@ export const node = (self: NodeId, ring: Ring, disk = new SimDisk()) => {
     completeness,
     defaultW: 2,
     movesArePaused: () => moves.arePaused,
-    streamsAreEnabled: () => false,
     filled: (partitions) => arrived.push(...partitions),
   });
+  Object.defineProperty(rebuild, 'usesStreams', { value: false });
   const looks = (peer: NodeId, how: 'complete' | 'incomplete') => {
     const snapshot = rebuild.beginSnapshot(peer);
-    snapshot.offered([{ partition: P, complete: how === 'complete' }], undefined);
+    snapshot.offered(
+      [{ partition: P, complete: how === 'complete' }],
+      encodeHashes([view.seenAs(P)]),
+    );
     snapshot.received([P]);
   };
   const isWhole = () => completeness.isComplete(P);

@@ -59,7 +59,6 @@ const holderOf = (
         rounds: { current: 0 },
         nextNumber: numbers(),
         movesArePaused: () => false,
-        streamsAreEnabled: () => false,
         send: (to, message) => sent.push({ to, ...message }),
         tell,
       }),
