@@ -1,10 +1,8 @@
 /** Collections in segments, at simulated nodes (RULES L). */
 import * as assert from 'node:assert/strict';
-import { luaEngine } from '../../src/adapters/lua/lua-engine.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { rowKey } from '../../src/core/base/row-keys.ts';
 import { countIn } from '../../src/core/datatypes/collections.ts';
-import { COLLECTIONS, FEATURES } from '../../src/core/ring/features.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
@@ -16,7 +14,6 @@ const stories = suite('large collections');
 
 const MEMBERS = 1000;
 const FILL = `sadd ${Array.from({ length: MEMBERS }, (_, at) => `m${at}`).join(' ')}`;
-const OLDER_FEATURES = FEATURES.slice(0, FEATURES.indexOf(COLLECTIONS));
 const TERMS = { strict: false, timeoutMs: 3000 };
 
 /** Four nodes, of which `stranger` does not own the key. `sent` lists the messages with segments. */

@@ -1,15 +1,15 @@
 /** WATCH guards a transaction, on ordinary and strong keys (RULES T13). */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { bytesOfString, keyOfText } from '../../src/core/base/ids.ts';
+import { bytesOfString } from '../../src/core/base/ids.ts';
 import { DEFAULT_SITE } from '../../src/core/ring/sites.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
 import { RedisPort, factsOf } from '../../src/redis/redis-port.ts';
 import { World } from '../../src/sim/world/world.ts';
 import { encoded, replyParser } from '../redis/resp-client.ts';
 import { suite } from '../suite.ts';
-import { codeOf, until } from './cluster.ts';
-import { KEY, requestOf, send, typed } from './typed-cluster.ts';
+import { until } from './cluster.ts';
+import { KEY, typed } from './typed-cluster.ts';
 
 const stories = suite('WATCH of Redis clients');
 const [NIL, COMMITTED] = ['*-1', ['*', '+OK']];

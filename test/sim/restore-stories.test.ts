@@ -3,7 +3,6 @@ import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { PAGE_FORM, restoredUnder } from '../../src/core/backup/restore-quorum.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
-import { rowKey } from '../../src/core/base/row-keys.ts';
 import { encodeForm } from '../../src/core/record/record-bytes.ts';
 import { BLIND, EMPTY_RECORD, write } from '../../src/core/record/record.ts';
 import { recordOfState } from '../../src/core/strong/register.ts';

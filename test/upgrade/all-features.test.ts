@@ -32,7 +32,7 @@ const TWO_SITES = {
   ],
 };
 
-const upgradeUnderLoad = async (release, commit, { urls, start, settled, running }) => {
+const upgradeUnderLoad = async (release, { urls, start, settled, running }) => {
   const [old, current] = [await release.load('./client'), await today.load('./client')];
   await using oldClient = old.connect(urls.slice(0, 3), PATIENT);
   await using newClient = current.connect(urls.slice(0, 3), PATIENT);
@@ -49,8 +49,8 @@ const upgradeUnderLoad = async (release, commit, { urls, start, settled, running
   const siteOf = (count) => (nodeOf(count) === 3 ? 'us' : 'eu');
   const clients = Object.entries({ oldClient, newClient, farClient });
   const workloads = [
-    ...clients.flatMap(([name, db]) => clientWorkloads(db, name, commit)),
-    ...redisWorkloads(redisUrlOf, commit),
+    ...clients.flatMap(([name, db]) => clientWorkloads(db, name)),
+    ...redisWorkloads(redisUrlOf),
   ];
   await writeCollections(oldClient);
   workloads.push(
@@ -125,7 +125,7 @@ const backUpMeanwhile = async (release, { dir, urls, start, settled, running }) 
 for (const commit of SUPPORTED) {
   upgrade(`${commit}: no request is refused, and no write is lost or applied twice`, async () => {
     const release = await buildRelease(commit);
-    return withCluster(release, (cluster) => upgradeUnderLoad(release, commit, cluster), TWO_SITES);
+    return withCluster(release, (cluster) => upgradeUnderLoad(release, cluster), TWO_SITES);
   });
 
   upgrade(

@@ -10,7 +10,6 @@ import {
   checkTransactions,
   pushInOneTransaction,
 } from '../release/sample-transactions.ts';
-import { pastGoodbye } from './workloads.ts';
 
 const upTo = (steps) => Array.from({ length: steps }, (_, at) => at + 1);
 
@@ -30,13 +29,13 @@ const string = (db, key) => ({
 
 /** The elements are so long that the list soon lies in segments. */
 const list = (db, key) => ({
-  step: (count) => pastGoodbye(() => db.listOf(key).push(`${count}`.padEnd(4000))),
+  step: (count) => db.listOf(key).push(`${count}`.padEnd(4000)),
   check: async (reader, steps) =>
     assert.deepEqual((await reader.listOf(key).read()).map(Number), upTo(steps)),
 });
 
 const score = (db, key) => ({
-  step: () => pastGoodbye(() => db.sortedSetOf(key).increment('member')),
+  step: () => db.sortedSetOf(key).increment('member'),
   check: async (reader, steps) =>
     assert.equal(await reader.sortedSetOf(key).score('member'), steps),
 });

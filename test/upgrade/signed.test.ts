@@ -63,7 +63,7 @@ const forbidden = (db, key) => ({
   check: async (reader) => assert.deepEqual((await reader.get(key)).values, []),
 });
 
-const upgradeUnderLoad = async (release, commit, { token, privateKey }, cluster) => {
+const upgradeUnderLoad = async (release, { token, privateKey }, cluster) => {
   const { urls, start, settled, running } = cluster;
   const [old, current] = [await release.load('./client'), await today.load('./client')];
   const hasAllFeatures = ({ features }) => features.pending.length === 0;
@@ -73,7 +73,7 @@ const upgradeUnderLoad = async (release, commit, { token, privateKey }, cluster)
   const holders = [oldHolder, newHolder];
   const load = startLoad([
     ...holders.flatMap(({ db, prefix }) => [
-      ...clientWorkloads(db, `${prefix}key`, commit),
+      ...clientWorkloads(db, `${prefix}key`),
       ...keyWorkloads(db, `${prefix}key`, 0),
       contexts(db, `${prefix}context`),
       forbidden(db, 'user:other:key'),
@@ -113,14 +113,10 @@ for (const commit of SUPPORTED) {
         '--partitions=8',
         '--request-timeout-ms=30000',
       ];
-      await withCluster(
-        release,
-        (cluster) => upgradeUnderLoad(release, commit, credentials, cluster),
-        {
-          settings,
-          token,
-        },
-      );
+      await withCluster(release, (cluster) => upgradeUnderLoad(release, credentials, cluster), {
+        settings,
+        token,
+      });
     },
   );
 }

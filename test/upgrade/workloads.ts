@@ -16,34 +16,6 @@ const padded = (count) => `${count}`.padStart(6, '0');
 const upTo = (steps) => Array.from({ length: steps }, (_, at) => padded(at + 1));
 
 /**
- * A node of this release neither hands its keys over nor hears of a stop, so a change may end as
- * unknown. With any other, a graceful restart must answer every change that it applies.
- */
-const WITHOUT_HANDOVER = '515f42c3';
-
-/** A stopping node of these releases does not wait for its clients (upgrading.md, Mixed versions). */
-const WITHOUT_CLIENT_DRAIN = new Set(['4064d1e8', '055cc55b', 'd244c345', 'd36b020d', 'bc2ebc67']);
-
-/**
- * Sends a change again if a stopping node closed the connection before reading it. Had the change
- * been applied, the workload's check would find it twice.
- */
-export const pastGoodbye = (change) =>
-  change().catch((error) => {
-    if (error.code !== 'CONNECTION_LOST' || !error.message.endsWith('going away')) throw error;
-    return change();
-  });
-
-/** Runs `change` while nodes of `release` restart. Resolves to undefined if its outcome is unknown. */
-const duringRestarts = (release, change) => {
-  if (WITHOUT_CLIENT_DRAIN.has(release)) return pastGoodbye(change);
-  return change().catch((error) => {
-    const isLost = error.code === 'CONNECTION_LOST' && error.outcome === 'unknown';
-    if (!isLost || release !== WITHOUT_HANDOVER) throw error;
-  });
-};
-
-/**
  * A strong key remembers its writes for ten seconds. A client whose only node takes longer to restart
  * cannot repeat a write that crossed that node's goodbye, and this then resolves to undefined.
  */
@@ -95,11 +67,8 @@ const rows = (db, name) => {
   };
 };
 
-const members = (db, key, release) => ({
-  step: async (count) => {
-    const add = () => db.setOf(key).add(padded(count));
-    if ((await duringRestarts(release, add)) === undefined) await add();
-  },
+const members = (db, key) => ({
+  step: (count) => db.setOf(key).add(padded(count)),
   check: async (reader, steps) =>
     assert.deepEqual((await reader.setOf(key).read()).toSorted(), upTo(steps)),
 });
@@ -122,22 +91,21 @@ const lockedValue = (db, key) => {
   };
 };
 
-/** `release` is the commit of the cluster's old nodes. */
-export const clientWorkloads = (db, name, release) => [
+export const clientWorkloads = (db, name) => [
   rows(db, `${name}:rows`),
-  members(db, `${name}:set`, release),
+  members(db, `${name}:set`),
   lockedValue(db, `${STRONG}${name}:value`),
-  counterOf(name, () => duringRestarts(release, () => db.increment(name, 1))),
+  counterOf(name, () => db.increment(name, 1)),
   counterOf(STRONG + name, () => unlessForgotten(db.increment(STRONG + name, 1))),
   counterOf(
     `${name}:map`,
-    () => duringRestarts(release, () => db.mapOf(`${name}:map`).increment('field', 1)),
+    () => db.mapOf(`${name}:map`).increment('field', 1),
     (reader) => reader.mapOf(`${name}:map`).get('field'),
   ),
 ];
 
 /** `urlOf(count)` picks the node of a step, as a load balancer would. */
-export const redisWorkloads = (urlOf, release) =>
+export const redisWorkloads = (urlOf) =>
   [
     ['INCR', 'redis'],
     ['EVAL', "return redis.call('incr', KEYS[1])", 1, `${STRONG}redis`],
@@ -145,8 +113,8 @@ export const redisWorkloads = (urlOf, release) =>
     counterOf(words.at(-1), async (count) => {
       using redis = respClient(urlOf(count));
       const reply = await redis.call(words);
-      assert.match(reply, release === WITHOUT_HANDOVER ? /^(:|-UNKNOWN)/ : /^:/);
-      return reply.startsWith(':') ? Number(reply.slice(1)) : undefined;
+      assert.match(reply, /^:/);
+      return Number(reply.slice(1));
     }),
   );
 

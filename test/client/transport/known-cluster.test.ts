@@ -218,7 +218,7 @@ for (const [what, welcome, code] of [
     let error;
     w.client.put('cart', 'milk').catch((thrown) => (error = thrown));
     await pass(500);
-    assert.deepEqual([error?.code, putsHeard(w.dialled[0]).length], [code, code ? 0 : 1]);
+    assert.deepEqual([error?.code, putsHeard(w).length], [code, code ? 0 : 1]);
     if (code) assert.match(error.message, /a is older than 0\.8\.0\. Upgrade all nodes/);
   });
 }

@@ -51,7 +51,10 @@ export class AnnouncedFeatures {
     if (before.features.join() === features.join() && before.holdsFeatures === holdsFeatures)
       return;
     const value = encodeCbor(
-      [...this.#byNode].map(([id, { release: _, ...stored }]) => [id, stored]),
+      [...this.#byNode].map(([id, of]) => [
+        id,
+        { features: of.features, holdsFeatures: of.holdsFeatures },
+      ]),
     );
     this.#storage.commit([{ type: 'put', table: 'meta', key: META.features, value }], (result) => {
       if (result.type === 'failed') this.#failed(`commit failed: ${result.reason}`);
