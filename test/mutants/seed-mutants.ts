@@ -1144,9 +1144,7 @@ const STRONG_KEYS: readonly SeedMutant[] = [
 const LINKS: readonly SeedMutant[] = [
   {
     name: 'of two connections of one dialler, the one met last stays (D1)',
-    changes: [
-      ['src/node/cluster/peers/peer-link', '(this.serial ?? 0) > (other.serial ?? 0)', 'false'],
-    ],
+    changes: [['src/node/cluster/peers/peer-link', 'this.serial > other.serial', 'false']],
     invariant: 'links stay',
     options: { faults: ['restart'] },
     needs: ({ hasSecondAddresses }) => hasSecondAddresses,

@@ -3,7 +3,6 @@ import * as assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { ReplyReader } from '../../../src/cli/import/reply-reader.ts';
 import { sourceAddressOf } from '../../../src/cli/import/source-address.ts';
-import { readKey } from '../../../src/cli/import/source-keys.ts';
 import { writeKey } from '../../../src/cli/import/write-key.ts';
 import { CoterieError } from '../../../src/core/base/errors.ts';
 import { plain } from '../../core/datatypes/commands/one-key.ts';
@@ -62,16 +61,5 @@ parts(
     assert.deepEqual(await write(), { type: 'copied', bytes: 1 });
   },
 );
-
-parts('sorted sets and lists are skipped while the cluster lacks their feature', async () => {
-  for (const text of ['zset', 'list']) {
-    const source = { send: async () => ({ type: 'status', text }) };
-    const { reason } = await readKey(source, Uint8Array.of(1), { hasCollections: false });
-    assert.equal(
-      reason,
-      `the type ${text} needs the cluster feature 'collections', which is not enabled`,
-    );
-  }
-});
 
 parts.run();

@@ -3,7 +3,6 @@ import * as assert from 'node:assert/strict';
 import { json } from '../../../src/client/datatypes/codecs.ts';
 import { suite } from '../../suite.ts';
 import { loseAnswer, simulated, simulatedStrong } from '../simulated.ts';
-import { inProcess, value } from '../world.ts';
 
 const modify = suite('modify');
 const story = (name, tell) =>
@@ -87,14 +86,5 @@ modify("does not count a fallback's copy of a lone owner's value", () =>
     await assert.rejects(client.modify('k', assert.fail), { code: 'QUORUM_NOT_MET' });
   }, 5),
 );
-
-modify('names an older node as the cause', async () => {
-  const results = [{ type: 'error', text: 'ERR syntax error' }];
-  const { store } = inProcess([value('old'), { type: 'operated', results }]);
-  await assert.rejects(
-    store.modify('k', () => 'new'),
-    { code: 'UNKNOWN_OP', message: /older/ },
-  );
-});
 
 modify.run();

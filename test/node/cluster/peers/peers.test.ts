@@ -396,7 +396,7 @@ links('a peer that agrees to an idle link and dials again at once loses no messa
   assert.deepEqual([heard, lost, a.linked, b.linked], [['b 1'], [], ['b'], ['a']]);
 });
 
-/** `b` greets on its connection `serial`. A released node numbers none. */
+/** `b` greets on its connection `serial`. */
 const greet = ({ connected }, serial, start = 'b') => {
   const side = connected();
   side.say({ ...helloAs('b', 'c', start.repeat(16)), serial });
@@ -415,20 +415,6 @@ links('of the connections of one dialler the last dialled stays, in any order of
     for (const side of sides) side.say({ type: 'ping' });
     world.clock.advance(DEFAULT_CONFIG.helloTimeoutMs);
     for (const side of sides) assert.equal(side.state() === 'open', side === last, order);
-  }
-});
-
-links('a released node is followed to the connection on which it keeps sending', () => {
-  for (const kept of [0, 1]) {
-    const world = setup();
-    const sides = [greet(world), greet(world)];
-    // Frames that it sent before it chose may arrive late.
-    for (const index of [kept, kept, 1 - kept, 1 - kept, kept, kept]) {
-      sides[index].say({ type: 'pong' });
-      world.clock.advance(10);
-    }
-    world.clock.advance(DEFAULT_CONFIG.helloTimeoutMs);
-    assert.deepEqual([sides[kept].state(), sides[1 - kept].state()], ['open', 'reconnected']);
   }
 });
 

@@ -24,12 +24,13 @@ const [self, peer, P, key] = [nodeId('n1'), nodeId('n2'), partitionId(0), keyOfT
 const { lookAgainMs } = DEFAULT_CONFIG;
 
 /** The answers of a peer that holds one record. */
-const answerTo = ({ type, request, leaves }) => {
+const answerTo = ({ type, request, leaves }, ring) => {
   if (type === 'roots.ask') {
     return {
       type: 'roots',
       request,
       roots: encodeRoots([{ partition: P, root: 1n, complete: true }]),
+      views: encodeHashes([ring.seenAs(P)]),
     };
   }
   if (type === 'records.ask') {
@@ -60,6 +61,16 @@ const filling = (refusal) => {
     mayHaveLostRegister: () => false,
     markComplete: () => (seen.isFilled = true),
   };
+  const rebuild = new Rebuild({
+    self,
+    ring,
+    store,
+    completeness,
+    defaultW: 2,
+    movesArePaused: () => false,
+  });
+  // Anti-entropy takes the snapshots whatever the refusal is, as it does on a full disk.
+  Object.defineProperty(rebuild, 'usesStreams', { value: false });
   const desk = new ExchangeDesk({
     self,
     clock,
@@ -70,14 +81,7 @@ const filling = (refusal) => {
     random: randomStream(1, 'turns'),
     nextNumber: numbers(),
     completeness,
-    rebuild: new Rebuild({
-      self,
-      ring,
-      store,
-      completeness,
-      defaultW: 2,
-      movesArePaused: () => false,
-    }),
+    rebuild,
     replica: { takeAll: () => store.refusal === undefined, read: () => recordOf(1) },
     admission: { begin: () => undefined, grant: () => 0 },
     suspect: () => undefined,
@@ -86,7 +90,7 @@ const filling = (refusal) => {
     send: (_to, question) => {
       if (question.type === 'roots.ask') seen.exchanges += 1;
       if (question.type === 'fetch') seen.fetches += 1;
-      clock.setTimeout(() => desk.answered(peer, answerTo(question)), 1);
+      clock.setTimeout(() => desk.answered(peer, answerTo(question, ring)), 1);
     },
     tell: (event) => actor.send(event),
     tellExchange: (event) => actor.system.get('exchange')?.send(event),

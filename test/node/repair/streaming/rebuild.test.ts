@@ -210,7 +210,6 @@ rebuilds('who sees another register or target than the peer counts no snapshot o
   assert.ok(differs(seen({ version: 2, owners: [A, B, C] }, [A, B, D])), 'the owners');
   assert.ok(differs(seen({ version: 2, owners: [A, B, D] }, [A, B, E])), 'the target');
   assert.ok(!counts(new Uint8Array()), 'it says too little');
-  assert.ok(counts(undefined), 'an older node');
 });
 
 rebuilds('what was looked through before a loss is looked through again', () => {

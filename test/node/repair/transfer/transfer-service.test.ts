@@ -3,6 +3,7 @@ import * as assert from 'node:assert/strict';
 import { transferMachine } from '../../../../actors/transfer.ts';
 import { keyOfText, nodeId, partitionId } from '../../../../src/core/base/ids.ts';
 import type { NodeId, PartitionId } from '../../../../src/core/base/ids.ts';
+import { MerkleTree } from '../../../../src/core/merkle/merkle.ts';
 import { DEFAULT_CONFIG } from '../../../../src/node/runtime/config/config.ts';
 import { TransferService } from '../../../../src/node/repair/transfer/transfer-service.ts';
 import type { TransferDependencies } from '../../../../src/node/repair/transfer/transfer-service.ts';
@@ -40,9 +41,12 @@ const holderOf = (
           healthOf: health,
           isHolder: () => ring.isHolder,
           versionOf: () => ring.version,
+          seenAs: () => 1n,
         },
         store: {
           partitionsHeld: () => new Set(held),
+          forest: { tree: () => new MerkleTree() },
+          sortedRows: () => ({ slots: [], weight: 0 }),
           someOf: (partition: PartitionId) => {
             looked.push(partition);
             return full.includes(partition) ? [{ key: KEY, hash: 1n }] : [];
@@ -54,6 +58,7 @@ const holderOf = (
           put: () => undefined,
         },
         config: { ...DEFAULT_CONFIG, repairPaceMs: PACE_MS },
+        clock: { monotonicMs: () => 0 },
         admission: { begin: () => undefined, grant: () => 0 },
         replica: { read: () => recordOf(1) },
         rounds: { current: 0 },
@@ -68,8 +73,15 @@ const holderOf = (
     looked.length = 0;
     if (actor.state() === 'pausing') actor.world.advance(PACE_MS + 1);
     else actor.tell({ type: 'transfer.wanted' });
+    if (actor.state() === 'comparing') {
+      // No leaf of an owner is equal, so every record is offered.
+      const { request } = sent.at(-1);
+      for (const owner of OWNERS)
+        actor.service.compared(owner, { type: 'compared', request, root: 2n });
+      actor.world.advance(PACE_MS + 1);
+    }
     const { batch } = actor.context();
-    return { looked: [...looked], found: batch?.partition, batch: batch?.number };
+    return { looked: [...new Set(looked)], found: batch?.partition, batch: batch?.number };
   };
   /** The owners say that they have all that was offered. */
   const confirm = (batch: number, owners = OWNERS): void => {

@@ -66,7 +66,6 @@ marks('a strict write counts under the same register and the same next step only
     new RingView(A, nodeDigest, ring).isSeenAs(key, said);
   const [version, owners, next] = [2, [C, B, A], [D, A, C]];
   assert.ok(seen({ register: version, owners, next }));
-  assert.ok(seen({ register: version }), 'an older node');
   assert.ok(seen({}), 'not strict');
   assert.ok(!seen({ register: 1, owners, next }));
   assert.ok(!seen({ register: version, owners: [A, B, D], next }), 'another of that version');
