@@ -111,6 +111,8 @@ stories('missing copies take all of it, in longer steps', () => {
   wiped.disk.wipe();
   world.start(wiped);
   for (let ms = 0; ms < 10_000 && wiped.node.status().streams.bytes === 0; ms += 50) serve(50);
+  // The streams of the partitions begin one after the other.
+  serve(300);
   assertBetween(busyShare(), 0.8, 1.2);
   assertBetween(longestMs(), 50, 250);
 });

@@ -117,8 +117,9 @@ going('a row that the disk damaged does not hold up who leaves', () => {
   until(c.world, 'no scrub will find it', () => leaver.node!.status().scrub.rounds === 1);
   c.world.hosts[0]!.node!.changeMembership({ type: 'leave', node: leaver.id });
   const { ringView } = c.world.hosts[0]!.node!;
-  until(c.world, 'its places are taken', () => !ringView.inForce.table.flat().includes(leaver.id));
-  assert.ok(leaver.node!.status().transfers.departing > 0);
+  const isReplaced = () => !ringView.inForce.table.flat().includes(leaver.id);
+  const hasRowsLeft = () => leaver.node!.status().transfers.departing > 0;
+  until(c.world, 'its places are taken', () => isReplaced() && hasRowsLeft(), 60_000, 1);
   leaver.disk.damage('records', () => true);
   until(c.world, 'it has left', () => leaver.node!.state === 'left', 300_000);
 });

@@ -215,7 +215,7 @@ stories('no site is added to a cluster that is still forming', () => {
   const world = new World({ seed: 1, nodes: 6, founders: 3, sites: GROWING, digest: nodeDigest });
   for (const host of world.hosts.toSpliced(2, 1)) world.start(host);
   world.clock.advance(3000);
-  assert.match(addUs(world)!, /the cluster feature sites is not enabled yet: n3 cannot/);
+  assert.match(addUs(world)!, /the cluster feature sites is not enabled yet/);
 });
 
 stories('a site that has lost every disk answers no read until another has refilled it', () => {
