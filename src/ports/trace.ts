@@ -1,6 +1,6 @@
 import type { LogEvent } from './log-events.ts';
 
-/** The log: structured facts, never value bytes; keys are escaped. */
+/** The log: structured facts, never value bytes; a key is logged only as the fact `key`. */
 export type Trace = {
   /** A new event needs its sentence in `log-events.ts`. */
   log(level: LogLevel, event: LogEvent, facts?: TraceFacts): void;

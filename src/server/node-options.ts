@@ -85,8 +85,8 @@ export type NodeOptions = {
   readonly logLevel?: LogLevel | 'silent' | undefined;
   /** Where log lines go; default: stderr. */
   readonly logTo?: { write(line: string): void } | undefined;
-  /** How keys appear in the log: as escaped text (the default) or hashed. */
-  readonly logKeys?: 'escaped' | 'hashed' | undefined;
+  /** How keys appear in the log: up to the first `:` and then hashed (the default), whole, or hashed. */
+  readonly logKeys?: 'prefix' | 'escaped' | 'hashed' | undefined;
   /**
    * What runs the state machines of requests: code compiled from them (the default), or XState
    * itself, which gives the same results for more CPU.

@@ -51,7 +51,7 @@ inputs('an option of startNode that is none, or cannot be, is refused by its nam
     [{ security: { tokenFile: 'tokens.json' } }, /^security\.tokenFile is not an option/],
     [{ seeds: ['http://127.0.0.1:1'] }, /^seeds: expected host:port, ws:.*, found "http:/],
     [{ seeds: 1 }, /^seeds: expected a comma-separated list .* found 1$/],
-    [{ logKeys: 'hash' }, /^logKeys: expected one of escaped, hashed, found "hash"/],
+    [{ logKeys: 'hash' }, /^logKeys: expected one of prefix, escaped, hashed, found "hash"/],
     [{ logLevel: 'trace' }, /^logLevel: expected one of debug, /],
     [{ logTo: console }, /^logTo: expected a stream, or .* for a logger/],
     [{ stopping: 'drain' }, /^stopping: expected one of at-once, /],

@@ -119,6 +119,22 @@ test('slow requests name their command, client and story, and top-keys counts gr
   assert.ok(requests > 55, requests);
 });
 
+test('by default the log hides a key after its prefix, while slow and SLOWLOG show it', async () => {
+  await using world = await started({ config: { slowRequestMs: 50 } });
+  const { db, redis, run, lines } = world;
+  await db.set('first', 'v');
+  await run('fault', 'slow-disk', '80');
+  await db.put('sess:alice:1', 'v', { dw: 1 });
+  await db.put(['alice', 'at:alice'], 'v', { dw: 1 });
+  await redis.pipeline(['SELECT 1', 'HSET cart:alice item 1', 'AUTH ops-SECRET']);
+  await run('fault', 'slow-disk', '0');
+  assert.doesNotMatch(JSON.stringify(lines), /alice/);
+  const keys = new Set(lines.map(({ key }) => key?.replace(/#[\da-f]{12}$/, '#')));
+  for (const key of ['sess:#', '#', 'cart:#']) assert.ok(keys.has(key), key);
+  assert.match(await run('slow'), /sess:alice:1/);
+  assert.match(String(await redis.call('SLOWLOG GET')), /cart:alice/);
+});
+
 test('a long list of slow requests ends with the largest, and has no pages of usage', async () => {
   await using world = await started({ config: { slowRequestMs: 1 } });
   const { db, run } = world;

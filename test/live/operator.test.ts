@@ -447,14 +447,14 @@ operator('the log names the story of a slow request, and that tells it step by s
   try {
     const client = node.client();
     await json(['fault', 'slow-disk', '80'], node.url);
-    await client.put('slow', 'v', { dw: 1 });
+    await client.put('slow:1', 'v', { dw: 1 });
     await json(['fault', 'slow-disk', '0'], node.url);
     const logged = lines
       .map((line) => JSON.parse(line) as Record<string, unknown>)
       .filter(({ event }) => event === 'request.slow');
     assert.deepEqual(
       logged.map(({ op, key }) => [op, key]),
-      [['put', 'slow']],
+      [['put', 'slow:#14fcc944a37a']],
     );
     const name = String(logged[0]!['request']);
     assert.match(name, /^solo\.\d+$/);

@@ -242,6 +242,7 @@ scrub('a damaged hint is kept anew, and reaches the owner it is for', () => {
   assert.ok(chosen >= KEYS.length);
   until(c.world, 'the damage is found', () => scrubOf(first).hints >= KEYS.length / 4);
   assert.equal(kept(), before, 'none is counted twice');
+  assert.match(c.world.transcript.join('\n'), /hint\.corrupt \{"peer":"n3","key":"k\d+"\}/);
   c.world.start(third);
   until(c.world, 'all are delivered', () => kept() === 0);
   for (const key of KEYS) {
@@ -256,6 +257,7 @@ scrub('a row whose key was damaged on disk is removed, and comes back under the 
   const [, , host] = c.world.hosts as [Host, Host, Host];
   host.disk.damage('records', ends('k3', 'k17'), 'flip-key');
   until(c.world, 'the damage is found', () => scrubOf(host).misplaced === 2);
+  assert.match(c.world.transcript.join('\n'), /record\.misplaced \{"position":"[\da-f]{32}"\}/);
   assertWhole(c, host);
 });
 

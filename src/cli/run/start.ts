@@ -83,7 +83,7 @@ const optionsFrom = (settings: readonly Effective[]): NodeOptions => {
     holdFeatures: values.get('holdFeatures') === true,
     insecure: values.get('insecure') === true,
     showValues: values.get('showValues') === true,
-    logKeys: texts['logKeys'] === 'hashed' ? 'hashed' : 'escaped',
+    logKeys: texts['logKeys'] as NodeOptions['logKeys'],
     coordinators: texts['coordinators'] === 'xstate' ? 'xstate' : 'compiled',
     faults: values.get('allowFaults') === true ? parentAsHost() : undefined,
     security: {

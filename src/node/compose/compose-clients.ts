@@ -37,7 +37,7 @@ export const composeClients = (
   components: Components,
   capabilities: CapabilitySet,
 ): Clients => {
-  const { self, config, clock, digest, trace, admit, watch, logKeys = 'escaped' } = parts;
+  const { self, config, clock, digest, trace, admit, watch, logKeys = 'prefix' } = parts;
   const { nursery, meters, strongKeys, stalls, turns, budget, clocks, prefixDefaults } = components;
   const isStrong = (key: Key): boolean => strongKeys.shardOf(key) !== undefined;
   const { needs, handle } = anyRequest({ ...components, watch }, capabilities);

@@ -44,7 +44,7 @@ type Parts = Pick<
 
 export const composeRuntime = (parts: Parts, life: Life, hooks: NodeHooks): RuntimeComponents => {
   const { self, config, clock, random, digest, scripts, prefixDefaults = [] } = parts;
-  const { logKeys = 'escaped' } = parts;
+  const { logKeys = 'prefix' } = parts;
   const trace = showingKeys(parts.trace, logKeys, digest);
   const incidents = parts.incidents ?? new Incidents(clock, trace);
   return {

@@ -328,6 +328,8 @@ export class World {
       actorHost,
       advertise: host.address,
       featureSupport: host.featureSupport,
+      // The checkers find keys in the log.
+      logKeys: 'escaped',
       scripts: this.#options.scripts,
       ...this.#options.access,
       isRestored: host.isRestored,

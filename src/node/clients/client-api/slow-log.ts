@@ -4,7 +4,7 @@ import { knob } from '../../../core/base/knobs.ts';
 import type { TraceFacts } from '../../../ports/trace.ts';
 import type { NodeBasics } from '../../runtime/capability/capability.ts';
 import { rateLimited } from '../../runtime/telemetry/log-rate.ts';
-import { shownKey } from '../../runtime/telemetry/shown-keys.ts';
+import { loggedKey, shownKey } from '../../runtime/telemetry/shown-keys.ts';
 import type { KeyDisplay } from '../../runtime/telemetry/shown-keys.ts';
 import type { ClientIdentity } from './connections.ts';
 
@@ -60,7 +60,11 @@ export class SlowLog {
   log(slow: SlowRequest): void {
     const { trace } = this.#parts;
     this.#limited((unsaid) =>
-      trace.log('warn', 'request.slow', { ...this.#shown(slow), ...slow.logged, ...unsaid }),
+      trace.log('warn', 'request.slow', {
+        ...this.#shown(slow, loggedKey),
+        ...slow.logged,
+        ...unsaid,
+      }),
     );
   }
 
@@ -75,10 +79,10 @@ export class SlowLog {
   }
 
   /** Escapes or hashes the key only when it is shown, since overload makes every request slow. */
-  #shown(slow: SlowRequest): Shown {
+  #shown(slow: SlowRequest, show: typeof shownKey = shownKey): Shown {
     const { key, logged: _logged, ...rest } = slow;
     const { keys, digest } = this.#parts;
-    const shown = key === undefined ? {} : { key: shownKey(key, keys, digest) };
+    const shown = key === undefined ? {} : { key: show(key, keys, digest) };
     return { ...rest, ms: Math.round(rest.ms), ...shown };
   }
 }

@@ -23,7 +23,7 @@ import type { ScrubReport } from '../../runtime/telemetry/status.ts';
 import type { PeerClocks } from '../../cluster/peers/peer-clocks.ts';
 import { META } from '../../storage/meta/meta-rows.ts';
 import { SavedNumber } from '../../storage/store/saved-number.ts';
-import { nameOfHint } from '../../storage/rows/stored.ts';
+import { nameOfHint, positionOfRecordKey } from '../../storage/rows/stored.ts';
 import type { DeskParts } from '../../requests/background/desk-parts.ts';
 
 export type ScrubDependencies = DeskParts & {
@@ -280,8 +280,8 @@ export class ScrubService implements ScrubPorts {
     const { store, replica, ring, clocks, trace } = this.#dependencies;
     const lost: Uint8Array[] = [];
     for (const name of damaged) {
-      trace.log('error', 'hint.corrupt', { name: hexOf(name) });
       const hint = nameOfHint(name);
+      trace.log('error', 'hint.corrupt', { peer: hint?.target, key: hint?.key });
       const isTrue =
         hint !== undefined &&
         ring.nodes().includes(hint.target) &&
@@ -312,7 +312,7 @@ export class ScrubService implements ScrubPorts {
     const { store, trace } = this.#dependencies;
     this.#found.misplaced += names.length;
     for (const name of names) {
-      trace.log('error', 'record.misplaced', { name: hexOf(name) });
+      trace.log('error', 'record.misplaced', { position: hexOf(positionOfRecordKey(name)) });
       store.audit.remove(name);
     }
   }

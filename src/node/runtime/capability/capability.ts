@@ -121,7 +121,7 @@ export type NodeBasics = {
   readonly digest: Digest;
   readonly trace: Trace;
   /**
-   * Formats a key for the status, as in the log. Returns undefined if tokens are in use, since any
+   * Formats a key for the status. Returns undefined if tokens are in use, since any
    * token may read the status.
    */
   readonly shownKey: (key: Key) => string | undefined;

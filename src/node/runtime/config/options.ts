@@ -136,8 +136,14 @@ export const OPTIONS = {
     about: 'Lowest level that is logged. The log is JSON lines on stderr.',
   },
   logKeys: {
-    ...{ kind: 'choice', value: 'escaped', choices: ['escaped', 'hashed'], change: 'restart' },
-    about: 'How keys appear in the log: as escaped text, or hashed (equal keys stay equal).',
+    ...{
+      kind: 'choice',
+      value: 'prefix',
+      choices: ['prefix', 'escaped', 'hashed'],
+      change: 'restart',
+    },
+    about:
+      'How keys appear in the log: up to the first `:` and then hashed (`prefix`), whole (`escaped`), or only `hashed`. Equal keys have equal hashes.',
   },
   coordinators: {
     kind: 'choice',

@@ -136,6 +136,19 @@ meters('what failed is told in words only where keys may be read', () => {
   }
 });
 
+meters('by default the reason of a failure is logged only if it cannot name a key', () => {
+  const reasonOf = (request, message) => {
+    const { ask, logged } = world('prefix', { ...failed, message });
+    ask(request, 100);
+    return logged[0].reason;
+  };
+  assert.equal(reasonOf(put('sess:alice'), 'the queue is full'), 'the queue is full');
+  assert.equal(reasonOf(put('sess:"alice'), 'sess:\\"alice is there already'), undefined);
+  assert.equal(reasonOf({ type: 'range', group: 'alice' }, '["alice", "1"] is a set'), undefined);
+  const restore = { type: 'admin', command: 'restore.page', args: {} };
+  assert.equal(reasonOf(restore, 'cannot restore sess:alice'), undefined);
+});
+
 const logged = ({ logged: all }: ReturnType<typeof world>): unknown => all[0]!['key'];
 
 meters('slow requests do not flood the log: ten a second, then how many were left out', () => {
