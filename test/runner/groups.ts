@@ -52,6 +52,7 @@ const LONG: readonly string[] = [
   'live/doc-programs',
   'live/eviction',
   'live/embedded',
+  'live/environment-files',
   'live/everyday-commands',
   'live/export',
   'live/finding-load',

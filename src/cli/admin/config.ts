@@ -12,6 +12,7 @@ import {
 } from '../../node/runtime/config/settings.ts';
 import type { Effective, Setting } from '../../node/runtime/config/settings.ts';
 import { checkCache } from '../../server/cache-check.ts';
+import { checkEnvironment } from '../shared/environment-files.ts';
 import { asUsage, parseDefaults, settingsOf, withSettings } from '../shared/settings.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import type { Client } from '../../client/index.ts';
@@ -40,7 +41,9 @@ export const addConfigCommand = (program: Command): void => {
       if (flags.markdown === true) process.stdout.write(settingsDocument());
       else if (flags.json === true) print(Object.fromEntries(settings.map(jsonOf)));
       else process.stdout.write(flags.effective === true ? effective(settings) : all(settings));
-      if (flags.effective === true) checkDefaults(settings, limits);
+      if (flags.effective !== true) return;
+      for (const warning of checkEnvironment(settings)) note(warning);
+      checkDefaults(settings, limits);
     });
   shows(config.command('running'), 'config running --url ws://127.0.0.1:7400')
     .description('show the current limits and log levels of a running node')

@@ -9,7 +9,9 @@ import { parseFounders } from '../../core/ring/members.ts';
 import type { LOG_LEVELS } from '../../node/runtime/config/options.ts';
 import { configFrom } from '../../node/runtime/config/settings.ts';
 import type { Effective } from '../../node/runtime/config/settings.ts';
+import type { Trace } from '../../ports/trace.ts';
 import { quit } from '../../server/ending.ts';
+import { checkEnvironment } from '../shared/environment-files.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
 import type { ClusterMessage } from './local-cluster.ts';
 import { tuneCollector } from './node-flags.ts';
@@ -30,7 +32,10 @@ export const addStartCommand = (program: Command): void => {
 };
 
 const start = async (settings: readonly Effective[]): Promise<RunningNode> => {
+  const trace = traceOf(settings);
   try {
+    for (const why of checkEnvironment(settings))
+      trace.log('warn', 'node.ambiguous-setting', { why });
     const options = optionsFrom(settings);
     tuneCollector(Number(options.memory ?? 0));
     const node = await startNode(options);
@@ -44,21 +49,21 @@ const start = async (settings: readonly Effective[]): Promise<RunningNode> => {
     return node;
   } catch (error) {
     if (!(error instanceof Error)) throw error;
-    logFailure(settings, error.message);
+    // Log collectors may drop the plain text with which the command ends.
+    trace.log('error', 'node.start.failed', { reason: withoutPasswords(error.message) });
     if (error instanceof CommandFailure) throw error;
     if (error instanceof RangeError) throw usage(error.message);
     throw new CommandFailure(error.message, EXIT.refused);
   }
 };
 
-/** Log collectors may drop the plain text with which the command ends. */
-const logFailure = (settings: readonly Effective[], reason: string): void => {
+/** The log for the time before the node has its own. */
+const traceOf = (settings: readonly Effective[]): Trace => {
   const valueOf = (name: string): unknown =>
     settings.find(({ setting }) => setting.name === name)!.value;
   const id = valueOf('id') as NodeOptions['id'];
   const level = valueOf('logLevel') as NodeOptions['logLevel'];
-  const trace = pinoTrace(level ?? 'info', id === undefined ? {} : { node: id });
-  trace.log('error', 'node.start.failed', { reason: withoutPasswords(reason) });
+  return pinoTrace(level ?? 'info', id === undefined ? {} : { node: id });
 };
 
 const optionsFrom = (settings: readonly Effective[]): NodeOptions => {

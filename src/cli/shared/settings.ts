@@ -1,4 +1,5 @@
 /** Settings on the command line: every one is a flag, a variable and a key of the JSON file. */
+import { existsSync } from 'node:fs';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { containerBytes } from '../../adapters/process-memory.ts';
@@ -15,6 +16,7 @@ import {
   isLimitSetting,
 } from '../../node/runtime/config/settings.ts';
 import type { Effective, Setting } from '../../node/runtime/config/settings.ts';
+import { straySyntaxFailure, straySyntaxIn } from './environment-files.ts';
 import { usage } from './exit.ts';
 
 /** Adds `--config` and a flag for each setting; the help hides limits and intervals. */
@@ -36,7 +38,7 @@ const optionOf = (setting: Setting): Option => {
 
 /** The settings in force for `command` as called. Throws a usage failure that names a bad one. */
 export const settingsOf = (command: Command): readonly Effective[] => {
-  const path = (command.opts()['config'] ?? process.env['COTERIE_CONFIG']) as string | undefined;
+  const path = (command.opts()['config'] as string | undefined) ?? configVariable();
   const flags = new Map<string, unknown>();
   for (const setting of SETTINGS) {
     const attribute = optionOf(setting).attributeName();
@@ -52,6 +54,14 @@ export const settingsOf = (command: Command): readonly Effective[] => {
       ...(path === undefined ? {} : { file: { path, content: jsonOf(path) } }),
     }).map(withUserPath),
   );
+};
+
+const configVariable = (): string | undefined => {
+  const path = process.env['COTERIE_CONFIG'];
+  if (path === undefined || existsSync(path)) return path;
+  const finding = straySyntaxIn('COTERIE_CONFIG', [path]);
+  if (finding !== undefined) throw straySyntaxFailure(finding, '--config');
+  return path;
 };
 
 const withUserPath = (each: Effective): Effective => {

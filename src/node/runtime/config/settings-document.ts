@@ -101,6 +101,12 @@ Values are written the same way in settings, \`startNode\` and all commands:
 
 A key prefix is never a pattern: the node logs \`node.ambiguous-setting\` for a \`*\` in \`defaults\` or in a stored role.
 
+## Environment files
+
+Write bare values in an environment file, such as \`COTERIE_STRONG=lock:\`, because \`docker --env-file\` keeps quotes and comments in the value. A node refuses a path or key prefix from the environment that has quotes around it, a \`# comment\`, a CR, or a space at either end of a path. If you mean such a value, pass it as a flag.
+
+If the data directory already holds data, the node only logs \`node.ambiguous-setting\`, and uses the value as written. Before you correct \`COTERIE_DATA\`, stop the node and move its directory, or it starts empty. \`coterie config --effective\` makes the same checks.
+
 ## Changing a running node
 
 Settings marked *live* can change without a restart: \`coterie config set logLevel debug --every-node\`. The change lasts until the node restarts, and \`coterie config running\` shows it.
