@@ -9,7 +9,9 @@ import { parseIssuers } from '../core/access/issuers.ts';
 import type { Issuers } from '../core/access/issuers.ts';
 import { parseJson } from '../core/input/json.ts';
 import type { Credentials, SecurityFiles, TlsMaterial } from '../ports/credentials.ts';
+import { expiryMsOf, firstToExpire } from './certificate-chain.ts';
 import { verifierOf } from './jwt.ts';
+import { pemOfFile } from './pem-file.ts';
 import { textOfFile } from './text-file.ts';
 import { checkTls, whyNotCovered } from './tls.ts';
 
@@ -21,13 +23,18 @@ export const openCredentials = (files: SecurityFiles): Credentials => {
   let read = readAll(files);
   return {
     tls: () => read.tls,
-    certificateEndsMs: () => read.certificate && Date.parse(read.certificate.validTo),
+    certificateEndsMs: () => read.expiring && expiryMsOf(read.expiring),
     certificateFault: (nowMs, address) => {
-      const { certificate } = read;
-      if (certificate === undefined) return undefined;
+      const { certificate, expiring } = read;
+      if (certificate === undefined || expiring === undefined) return undefined;
       const { validFrom, validTo } = certificate;
       if (nowMs < Date.parse(validFrom)) return `not valid before ${validFrom}`;
       if (nowMs > Date.parse(validTo)) return `expired on ${validTo}`;
+      if (nowMs > expiryMsOf(expiring)) {
+        // Node.js gives an empty subject as undefined.
+        const issuer = (expiring.subject ?? 'an issuer').replaceAll('\n', ', ');
+        return `${issuer} in its chain expired on ${expiring.validTo}`;
+      }
       return address === undefined ? undefined : whyNotCovered(certificate, address);
     },
     secrets: () => read.secrets,
@@ -51,6 +58,7 @@ const readAll = (files: SecurityFiles) => {
     ...file,
     tls,
     certificate,
+    expiring: certificate && firstToExpire(certificate, tls),
     secrets,
     doubts: [...doubtsOfSecrets(secrets), ...file.doubts],
   };
@@ -91,9 +99,7 @@ const tlsOf = ({ tlsCert, tlsKey, tlsCa }: SecurityFiles): TlsMaterial | undefin
   return tls;
 };
 
-/** OpenSSL does not take a lone CR for the end of a line. */
-const pemOf = (setting: string, path: string): string =>
-  textOf(setting, path).replace(/\r(?!\n)/g, '\n');
+const pemOf = (setting: string, path: string): string => textOf(setting, path, pemOfFile);
 
 const secretsOf = (path: string): readonly Uint8Array[] => {
   const lines = textOf('secretFile', path)
@@ -138,9 +144,9 @@ const tokensOf = (path: string): TokensFile => {
   }
 };
 
-const textOf = (setting: string, path: string): string => {
+const textOf = (setting: string, path: string, read = textOfFile): string => {
   try {
-    return textOfFile(path);
+    return read(path);
   } catch (error) {
     throw new RangeError(`${setting}: ${(error as Error).message}`);
   }

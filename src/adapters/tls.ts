@@ -13,6 +13,7 @@ import { TLSSocket, checkServerIdentity, createSecureContext } from 'node:tls';
 import type { SecureContextOptions } from 'node:tls';
 import type { TlsMaterial } from '../ports/credentials.ts';
 import type { Connection } from '../ports/links.ts';
+import { certificateBlocksOf, certificatesIn } from './certificate-chain.ts';
 import { isWildcard } from './strangers.ts';
 
 /**
@@ -35,10 +36,14 @@ export const checkTls = (tls: TlsMaterial): void => {
   if (tls.key.includes('ENCRYPTED')) throw new Error('the key must have no passphrase');
   const key = createPrivateKey(tls.key);
   if (!new X509Certificate(tls.cert).checkPrivateKey(key)) {
-    throw new Error('the key does not belong to the certificate');
+    throw new Error(
+      certificatesIn(tls.cert).some((each) => each.checkPrivateKey(key))
+        ? "the chain in tls.cert is in the wrong order. Put the node's certificate first, and then its issuers."
+        : 'the key does not belong to the certificate',
+    );
   }
   if (tls.ca !== undefined) {
-    const [, ...authorities] = ` ${tls.ca}`.split(/(?=-----BEGIN [A-Z0-9 ]*CERT)/);
+    const authorities = certificateBlocksOf(tls.ca);
     if (authorities.length === 0) throw new Error('there is no certificate in the CA');
     const certificates = authorities.map((each) => new X509Certificate(each));
     // Node.js lets no server trust an authority without the one that signed it.

@@ -248,7 +248,7 @@ groups:
           severity: ticket
         annotations:
           summary: 'the certificate of {{ $labels.node }} expires within two weeks'
-          description: 'Replace the certificate file, and send SIGHUP to the node.'
+          description: 'Replace the certificate, or the issuer in its chain that expires first, and send SIGHUP to the node.'
           runbook: 'src/docs/troubleshooting.md#clients-cannot-connect'
       - alert: CoterieClockSkew
         # Off for most others: a node whose own clock is wrong sees all of them off.

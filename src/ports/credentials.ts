@@ -37,7 +37,7 @@ export type Credentials = SignedTokens & {
   /** What in the files is obeyed as it is written, but was probably meant otherwise. */
   doubts(): readonly string[];
   tls(): TlsMaterial | undefined;
-  /** When the certificate expires, ms since the epoch. */
+  /** When the certificate or its chain expires, ms since the epoch. */
   certificateEndsMs(): number | undefined;
   /** Why others refuse the certificate, if it is not valid at `nowMs` or for the URL `address`. */
   certificateFault(nowMs: number, address?: string): string | undefined;

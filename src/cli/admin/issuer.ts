@@ -4,7 +4,7 @@ import { existsSync, rmSync } from 'node:fs';
 import type { Command } from 'commander';
 import { publicKeyOf } from '../../adapters/jwt.ts';
 import { writePrivateFile } from '../../adapters/replace-file.ts';
-import { textOfFile } from '../../adapters/text-file.ts';
+import { pemOfFile } from '../../adapters/pem-file.ts';
 import { DEFAULT_AUDIENCE } from '../../core/access/issuers.ts';
 import { print } from '../data/data.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
@@ -92,7 +92,7 @@ const add = (flags: Flags): void => {
   const key =
     publicKey === undefined
       ? newKeyIn(newKey!)
-      : flagValue(`--public-key ${publicKey}`, () => derOf(textOfFile(publicKey))).toString(
+      : flagValue(`--public-key ${publicKey}`, () => derOf(pemOfFile(publicKey))).toString(
           'base64',
         );
   // A further key inherits the settings of its issuer, unless a flag overrides them.

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import type { Command } from 'commander';
 import { SHOWN_HASH_DIGITS, tokenHash } from '../../node/clients/client-api/client-access.ts';
 import { nodeDigest } from '../../adapters/node-digest.ts';
-import { textOfFile } from '../../adapters/text-file.ts';
+import { pemOfFile } from '../../adapters/pem-file.ts';
 import { signToken } from '../../client/sign-token.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import { print } from '../data/data.ts';
@@ -154,7 +154,7 @@ const inFlags = (message: string): string =>
   SIGN_FLAGS.reduce((text, [name, flag]) => text.replace(name, flag), message);
 
 const sign = ({ privateKey, role, lifetime, json, ...claims }: SignFlags): void => {
-  const pem = flagValue('--private-key', () => textOfFile(privateKey));
+  const pem = flagValue('--private-key', () => pemOfFile(privateKey));
   const ttlMs = lifetime && lifetime * 1000;
   try {
     const token = signToken({ ...claims, privateKey: pem, roles: role, ttlMs });

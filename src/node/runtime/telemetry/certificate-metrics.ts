@@ -2,7 +2,8 @@
 import type { Metric } from '../../../ports/metric.ts';
 import { one } from './metric-kinds.ts';
 
-const HELP = 'Expiry of the TLS certificate of this node, as a Unix timestamp.';
+const HELP =
+  'Expiry of the TLS certificate of this node, or of its chain if that is earlier, as a Unix timestamp.';
 
 /** Empty for a node without a certificate. */
 export const certificateMetrics = (endsMs: number | undefined): readonly Metric[] =>
