@@ -1,5 +1,4 @@
-/** Reads text files as people save them. */
-import { isUtf8 } from 'node:buffer';
+/** Reads text files. */
 import { readFileSync } from 'node:fs';
 
 /**
@@ -8,15 +7,9 @@ import { readFileSync } from 'node:fs';
  */
 export const textOfFile = (path: string): string => {
   const bytes = readFileSync(path);
-  if (isUtf8(bytes)) return new TextDecoder().decode(bytes);
-  throw new RangeError(
-    `expected UTF-8 text in ${path}, found ${encodingOf(bytes)}: save it as UTF-8`,
-  );
-};
-
-const encodingOf = (bytes: Buffer): string => {
-  if (['fffe', 'feff'].includes(bytes.toString('hex', 0, 2))) return 'UTF-16';
-  const lines = bytes.toString('latin1').split('\n');
-  const wrong = lines.findIndex((line) => !isUtf8(Buffer.from(line, 'latin1')));
-  return `another encoding in line ${wrong + 1}`;
+  try {
+    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+  } catch {
+    throw new RangeError(`expected UTF-8 text in ${path}: save it as UTF-8`);
+  }
 };

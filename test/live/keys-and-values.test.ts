@@ -81,10 +81,16 @@ test('what cannot be stored or printed as meant is refused', async () => {
   });
 });
 
-test('a U+FFFD that was typed is stored where the system can tell', async () => {
-  const { code } = await cli(['put', 'mark', '\ufffd'], node.url);
-  assert.equal(code, process.platform === 'darwin' ? 2 : 0);
-  if (code === 0) assert.deepEqual((await db.get('mark')).texts(), ['\ufffd']);
+test('U+FFFD is refused in arguments and variables, and can be passed in other ways', async () => {
+  const { code, stderr } = await cli(['put', 'mark', '\ufffd'], node.url);
+  assert.equal(code, 2);
+  assert.match(stderr, /argument 3 is not UTF-8, or contains U\+FFFD/);
+  assert.match(
+    (await run('COTERIE_DATA=\ufffd coterie config')).stderr,
+    /COTERIE_DATA is not UTF-8/,
+  );
+  await run(String.raw`printf '\357\277\275' | coterie put --escaped '\xef\xbf\xbd' --file -`);
+  assert.deepEqual((await db.get('\ufffd')).texts(), ['\ufffd']);
 });
 
 test('escape codes reach a pipe as they are, and never a terminal', async () => {

@@ -161,7 +161,10 @@ test('a file that cannot be used is refused with the cause', async () => {
     [{ tlsCert: key, tlsKey: cert }, /the certificate and the key are swapped/],
     [{ tlsCert: cert, tlsKey: cert }, /private key in tls.key, found CERTIFICATE/],
     [{ tokensFile: file('t', '{"tokens": [\n{},\n]}') }, /line 2, column 3: .*no comma before \]/],
-    [{ secretFile: file('s', Buffer.from('\n\xe9', 'latin1')) }, /another encoding in line 2/],
+    [
+      { secretFile: file('s', Buffer.from('\n\xe9', 'latin1')) },
+      /secretFile: expected UTF-8 text in .*s: save it as UTF-8/,
+    ],
   ]) {
     assert.throws(() => openCredentials(files), message);
   }
@@ -169,6 +172,21 @@ test('a file that cannot be used is refused with the cause', async () => {
   const { code, stderr } = await run('coterie config --config c.json');
   assert.equal(code, 2);
   assert.match(stderr, /c\.json: line 3, column 3: expected a comma/);
+});
+
+test('a file with a byte-order mark reads like one without', async () => {
+  const read = async (mark) => {
+    const { tls, secrets, tokens } = openCredentials({
+      tlsCert: file('cert', mark + N1_CERT),
+      tlsKey: file('key', mark + N1_KEY),
+      secretFile: file('s', mark + 's'.repeat(32)),
+      tokensFile: file('t', `${mark}{"tokens": []}`),
+    });
+    file('c.json', `${mark}{"id": "a"}`);
+    const { stdout } = await run('coterie config --json --config c.json');
+    return [tls(), secrets(), tokens(), JSON.parse(stdout).id];
+  };
+  assert.deepEqual(await read('\ufeff'), await read(''));
 });
 
 test('the lines of a certificate may end in CR', () => {
