@@ -14,6 +14,7 @@ export const pemOfFile = (path: string): string => {
     if (!(error instanceof RangeError) || readFileSync(path)[0] !== DER_SEQUENCE) throw error;
     throw new RangeError(
       `expected PEM in ${path}, found DER or PKCS #12: convert it to PEM with openssl`,
+      { cause: error },
     );
   }
 };
