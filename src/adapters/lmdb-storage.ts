@@ -89,6 +89,8 @@ export const openLmdbStorage = (
   );
   const write = async (together: readonly Ops[]): Promise<void> => {
     if (!isOpen) throw new Error('the storage was closed');
+    // A commit would damage a copy that was written over the file.
+    file.checkContent();
     if (bytesMax < Infinity) refuseFullMap(path, bytesMax, together);
     const freeBytesBefore = freeBytesAt(path);
     const committed = root.batch(() => together.forEach((ops) => applyAll(tables, ops)));
@@ -99,7 +101,8 @@ export const openLmdbStorage = (
     } catch (error) {
       throw await commitFailureOf({ root, path, purpose, freeBytesBefore }, error);
     }
-    file.check();
+    file.checkName();
+    file.checkContent();
   };
   // LMDB writes the page that completes a commit with O_DSYNC, which on macOS reaches only the
   // cache of the drive.

@@ -190,13 +190,89 @@ deleting('a commit to a file that was replaced by its copy has failed', async (d
   assert.match(result.reason ?? '', /coterie\.mdb was replaced by another file/);
 });
 
+const overwriting = inFolderOf(lmdb.onUnix('Windows overwrites no mapped file'));
+const putOf = (storage, at) => {
+  const op = { type: 'put', table: 'records', key: Uint8Array.of(at), value: Uint8Array.of(at) };
+  return new Promise((resolve) => storage.commit([op], resolve));
+};
+
+/** Returns the content of the data file in `dir` after so many commits. */
+const contentAfter = async (storage, dir, commits) => {
+  for (let at = 0; at < commits; at++) await putOf(storage, at);
+  return fs.readFileSync(join(dir, 'coterie.mdb'));
+};
+
+const assertOverwritten = async (storage, commit) => {
+  const result = await commit;
+  await closed(storage);
+  assert.match(result.reason ?? '', /coterie\.mdb was overwritten/);
+};
+
+for (const later of [1, 2, 5]) {
+  overwriting(`a copy that lacks ${later} commits fails the next, and stays whole`, async (dir) => {
+    const storage = openLmdbStorage(dir);
+    const old = await contentAfter(storage, dir, 3);
+    await contentAfter(storage, dir, later);
+    fs.writeFileSync(join(dir, 'coterie.mdb'), old);
+    await assertOverwritten(storage, putOf(storage, 9));
+    assert.ok(fs.readFileSync(join(dir, 'coterie.mdb')).equals(old));
+  });
+}
+
+overwriting('a commit fails while the file is truncated for a copy', async (dir) => {
+  const storage = openLmdbStorage(dir);
+  fs.truncateSync(join(dir, 'coterie.mdb'));
+  await assertOverwritten(storage, putOf(storage, 9));
+});
+
+overwriting(
+  'a commit fails if the file is overwritten just after the commit began',
+  async (dir) => {
+    const storage = openLmdbStorage(dir);
+    const old = await contentAfter(storage, dir, 3);
+    await contentAfter(storage, dir, 4);
+    // The storage measures the disk last, before it hands a commit to LMDB.
+    const { statfsSync } = fs;
+    mock.method(fs, 'statfsSync', (path) => {
+      fs.writeFileSync(path, old, { flag: 'r+' });
+      return statfsSync(path);
+    });
+    syncBuiltinESMExports();
+    const commit = putOf(storage, 9);
+    mock.restoreAll();
+    syncBuiltinESMExports();
+    await assertOverwritten(storage, commit);
+  },
+);
+
+overwriting('a copy that has had more commits fails the next one too', async (dir) => {
+  const other = join(dir, 'other');
+  fs.mkdirSync(other);
+  const [storage, busier] = [openLmdbStorage(dir), openLmdbStorage(other)];
+  fs.writeFileSync(join(dir, 'coterie.mdb'), await contentAfter(busier, other, 30));
+  await closed(busier);
+  await assertOverwritten(storage, putOf(storage, 9));
+});
+
+inFolder('an older copy that is put in place between two opens takes commits', async (dir) => {
+  const first = openLmdbStorage(dir);
+  const old = await contentAfter(first, dir, 1);
+  await contentAfter(first, dir, 4);
+  await closed(first);
+  fs.writeFileSync(join(dir, 'coterie.mdb'), old);
+  const second = openLmdbStorage(dir);
+  const results = [await putOf(second, 9), await commitOf(second), await putOf(second, 10)];
+  await closed(second);
+  assert.deepEqual(results, Array(3).fill({ type: 'durable' }));
+});
+
 /** Runs `body` on a file system that adds `offsets` to the inode numbers of names and descriptors. */
-const withInodes = async (offsets, body) => {
+const withInodes = async (offsets, body, field = 'ino') => {
   for (const name of ['statSync', 'fstatSync']) {
     const real = fs[name];
     mock.method(fs, name, (...args) => {
       const stats = real(...args);
-      if (typeof stats?.ino === 'bigint') stats.ino += offsets[name]();
+      if (typeof stats?.ino === 'bigint') stats[field] += offsets[name]();
       return stats;
     });
   }
@@ -215,6 +291,38 @@ inFolder('commits succeed where a name and its descriptor never have the same in
     const result = await commitOf(storage);
     await closed(storage);
     assert.deepEqual(result, { type: 'durable' });
+  }),
+);
+
+const withDevices = (offsets, body) => withInodes(offsets, body, 'dev');
+
+deleting('a commit fails once a snapshot with the same inode has the name', async (dir) => {
+  const storage = openLmdbStorage(dir);
+  await withDevices({ statSync: () => 1n, fstatSync: () => 0n }, async () => {
+    const result = await commitOf(storage);
+    await closed(storage);
+    assert.match(result.reason ?? '', /coterie\.mdb was replaced by another file/);
+  });
+});
+
+inFolder('a commit succeeds if name and descriptor both get another device', async (dir) => {
+  const storage = openLmdbStorage(dir);
+  await withDevices({ statSync: () => 1n, fstatSync: () => 1n }, async () => {
+    const result = await commitOf(storage);
+    await closed(storage);
+    assert.deepEqual(result, { type: 'durable' });
+  });
+});
+
+deleting('where the devices never agree, the inode alone decides', (dir) =>
+  withDevices({ statSync: () => 1n, fstatSync: () => 0n }, async () => {
+    const storage = openLmdbStorage(dir);
+    const before = await commitOf(storage);
+    fs.copyFileSync(join(dir, 'coterie.mdb'), join(dir, 'copy'));
+    renameSync(join(dir, 'copy'), join(dir, 'coterie.mdb'));
+    const after = await commitOf(storage);
+    await closed(storage);
+    assert.deepEqual([before.type, after.type], ['durable', 'failed']);
   }),
 );
 

@@ -38,6 +38,23 @@ onUnix('by its copy ends the node, and the copy opens', async () => {
   assert.equal((await again.client.get('before')).text(), 'v');
 });
 
+onUnix('in place, by an older copy, ends the node, and the copy opens', async () => {
+  const dataDir = join(dir, 'overwritten');
+  const [file, old] = [join(dataDir, 'coterie.mdb'), join(dir, 'old.mdb')];
+  await using node = await idleNode(dataDir);
+  copyFileSync(file, old);
+  await node.client.put('between', 'v');
+  await eventually('the node is idle', async () => (await node.status()).buffered === 0);
+  // A node that reads the file while it is truncated is killed by SIGBUS.
+  node.child.kill('SIGSTOP');
+  copyFileSync(old, file);
+  node.child.kill('SIGCONT');
+  await assertEnds(node);
+  await node.logged('node.failed');
+  await using again = await startLoneNode(dataDir);
+  assert.equal((await again.client.get('before')).text(), 'v');
+});
+
 onUnix('by that of a second node ends the first, which leaves the second alone', async () => {
   const dataDir = join(dir, 'emptied');
   await using first = await idleNode(dataDir);
