@@ -18,6 +18,7 @@ import {
 import type { Storage, StorageOp, StorageTable } from '../ports/storage.ts';
 import { CommitQueue } from './commit-queue.ts';
 import { diskSpace } from './disk-space.ts';
+import { DATA_FILE_MODE, closeToOthers } from './file-modes.ts';
 import { freeBytesAt, isFull } from './full-disk.ts';
 import { holdFile } from './held-file.ts';
 import { claimFile, draftOf, inUse, removeDrafts } from './lmdb-claim.ts';
@@ -76,6 +77,7 @@ export const openLmdbStorage = (
   const path = resolve(dataDir, FILE);
   const { environment, releaseGuard } = openIntact(path, readAhead, purpose);
   const { root, tables, bytesMax } = environment;
+  if (purpose === 'serve') closeToOthers(path);
   const file = holdFile(path);
   let [isOpen, isClosing] = [true, false];
   const prefetched = new Map(
@@ -357,6 +359,7 @@ const openEnvironment = (path: string, readAhead: boolean, purpose: MapPurpose):
   const undeclared = {
     txnStartThreshold: 1,
     noReadAhead: !readAhead,
+    permissionsMode: DATA_FILE_MODE,
     // Each commit merges the free-list entries that stay in memory, by default up to 75,000.
     // Lowering `maxFreeSpaceToLoad` too would hide free pages from large values, and grow the file.
     maxFreeSpaceToRetain: 5000,

@@ -9,6 +9,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, readFile, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DataDirectoryError, lockDataDirectory } from '../../adapters/data-lock.ts';
+import { DATA_FILE_MODE } from '../../adapters/file-modes.ts';
 import { createFolder, syncFolder } from '../../adapters/sync-to-disk.ts';
 import { MANIFEST } from '../../core/backup/backup.ts';
 import type { BackupManifest } from '../../core/backup/backup.ts';
@@ -59,7 +60,7 @@ export const writeBackup = async (
     });
     const manifest = await fill(work);
     const text = `${JSON.stringify(manifest, null, 1)}\n`;
-    await writeFile(join(work, MANIFEST), text, { flush: true });
+    await writeFile(join(work, MANIFEST), text, { flush: true, mode: DATA_FILE_MODE });
     // Records without a manifest may be all that is left of a backup, so they stay until now.
     await removeAll(dir, (name) => UNFINISHED.test(name) && !isRun(name));
     for (const { file } of manifest.files) await rename(join(work, file), join(dir, file));

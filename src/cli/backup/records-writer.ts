@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { open, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { DATA_FILE_MODE } from '../../adapters/file-modes.ts';
 import { FILE_HEAD } from '../../core/backup/backup.ts';
 import type { BackupFile } from '../../core/backup/backup.ts';
 import { readRecordBatches } from './backup-files.ts';
@@ -39,7 +40,7 @@ const writeRecordsFile = async (
 ): Promise<Written> => {
   const sha256 = createHash('sha256');
   let [records, bytes] = [0, 0];
-  const handle = await open(path, 'w');
+  const handle = await open(path, 'w', DATA_FILE_MODE);
   const append = async (part: Uint8Array): Promise<void> => {
     sha256.update(part);
     bytes += part.length;
