@@ -5,7 +5,7 @@ import { appendFileSync, mkdtempSync, rmSync, statSync, truncateSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-const MOUNT = 'mount -t tmpfs -o $1 tmpfs "$2"';
+const MOUNT = 'mount -t ${3:-tmpfs} -o $1 none "$2"';
 const inNamespace = (script: string, ...args: string[]) => [
   '--mount',
   'sh',
@@ -22,11 +22,11 @@ export const withSmallDisks = <T>(tests: { skipIf(isSkipped: boolean, why: strin
     'only root on Linux can mount a file system',
   );
 
-/** The root directory takes one of the `inodes`; 0 means no limit. */
-export const smallDisk = async (mebibytes: number, inodes = 0) => {
+/** The root directory takes one of the `inodes`; 0 means no limit, also as the size. */
+export const smallDisk = async (mebibytes: number, inodes = 0, type = 'tmpfs') => {
   const mountPoint = mkdtempSync(join(tmpdir(), 'coterie-small-disk-'));
   const limits = `size=${mebibytes}m,nr_inodes=${inodes}`;
-  const args = inNamespace(`${MOUNT} && echo mounted && read _`, limits, mountPoint);
+  const args = inNamespace(`${MOUNT} && echo mounted && read _`, limits, mountPoint, type);
   const holder = spawn('unshare', args, { stdio: ['pipe', 'pipe', 'inherit'] });
   await once(holder.stdout, 'data');
   const root = `/proc/${holder.pid}/root${mountPoint}`;

@@ -47,6 +47,16 @@ const outcomeOf = (request) =>
     ({ code }) => code,
   );
 
+for (const type of ['ramfs', 'tmpfs']) {
+  full(`a ${type} without a size is not full`, async () => {
+    await using disk = await smallDisk(0, 0, type);
+    await using node = await start(join(disk.root, 'n1'));
+    await node.db.set('key', VALUE);
+    assert.equal((await node.db.get('key')).text(), VALUE);
+    assert.doesNotMatch(JSON.stringify(await node.db.status()), /the disk of/);
+  });
+}
+
 full('three quiet nodes refuse a set, serve reads, and resume', async () => {
   await using disk = await smallDisk(96);
   const founder = (id, seeds) =>
