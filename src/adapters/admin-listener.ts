@@ -292,7 +292,8 @@ const intrusion = (
   if (bearer !== undefined || query.has('token')) refusedToken?.(`${remoteAddress}:${remotePort}`);
   return {
     status: 403,
-    reason: 'expected the inspector token, which the node logs each time it starts',
+    reason:
+      'expected the inspector token, which each start writes to inspector.url in the data directory',
   };
 };
 

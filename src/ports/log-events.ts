@@ -7,6 +7,7 @@ export const LOG_EVENTS = {
   'actor.moved': 'An actor changed its state.',
   'admin.failed': 'A request to the admin port failed unexpectedly.',
   'admin.listening': 'The admin port is listening.',
+  'admin.url-unsaved': "The inspector's URL with its token could not be written to a file.",
   'advertise.missing': 'Other machines cannot connect to this address, so set advertise.',
   'certificate.invalid': "This node's TLS certificate is invalid.",
   'client-request.crashed': 'A client request failed with an internal error.',

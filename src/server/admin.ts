@@ -1,8 +1,11 @@
 /** A node's admin listener: the inspector's page and feeds, health checks, metrics. */
+import { rmSync } from 'node:fs';
 import { hostname } from 'node:os';
+import { resolve } from 'node:path';
 import { openAdminListener } from '../adapters/admin-listener.ts';
 import { nodeDigest } from '../adapters/node-digest.ts';
 import { prometheus } from '../adapters/prometheus.ts';
+import { writePrivateFile } from '../adapters/replace-file.ts';
 import { staticRoutes } from '../adapters/static-files.ts';
 import { isWildcard } from '../adapters/strangers.ts';
 import { systemRandom } from '../adapters/system-random.ts';
@@ -31,7 +34,7 @@ export type Admin = { readonly inspectorUrl: string; close(): void };
 
 /** Opens the admin listener. Beyond loopback it asks for a token drawn at this start. */
 export const openAdmin = async (
-  options: Pick<NodeOptions, 'admin' | 'hosts' | 'advertise' | 'security'>,
+  options: Pick<NodeOptions, 'admin' | 'hosts' | 'advertise' | 'security' | 'dataDir'>,
   node: Node,
   storage: Storage,
   inspector: Inspector | undefined,
@@ -80,9 +83,10 @@ export const openAdmin = async (
     access: token === undefined ? 'loopback' : 'token',
     machine: hostname(),
   };
-  const query = token === undefined ? '' : `?token=${token}`;
-  const inspectorUrl = `${listener.address()}/inspector${query}`;
-  trace.log('info', 'admin.listening', { inspector: inspectorUrl });
+  const page = `${listener.address()}/inspector`;
+  const inspectorUrl = token === undefined ? page : `${page}?token=${token}`;
+  const urlFile = token === undefined ? undefined : saveUrl(options.dataDir, inspectorUrl, trace);
+  trace.log('info', 'admin.listening', { inspector: page, ...(urlFile && { urlFile }) });
   return {
     inspectorUrl,
     close: () => {
@@ -90,6 +94,20 @@ export const openAdmin = async (
       listener.close(() => undefined);
     },
   };
+};
+
+/** Writes a URL that is too secret for the log to a file. Returns its path, or undefined on failure. */
+const saveUrl = (dataDir: string, url: string, trace: Trace): string | undefined => {
+  const path = resolve(dataDir, 'inspector.url');
+  try {
+    // Otherwise the new file would take the mode and owner of the old one.
+    rmSync(path, { force: true });
+    writePrivateFile(path, `${url}\n`);
+    return path;
+  } catch (error) {
+    trace.log('warn', 'admin.url-unsaved', { path, error: String(error) });
+    return undefined;
+  }
 };
 
 /** A listener on all addresses is reached under the name that the node gives to its peers. */

@@ -1,7 +1,15 @@
 /** What an operator's tools read from a running node: health, metrics, and files that fit them. */
 import * as assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -353,5 +361,45 @@ admin(
     });
   },
 );
+
+/** Starts a node whose admin port is open beyond loopback, and collects its whole log. */
+const startExposed = async (dataDir) => {
+  const lines = [];
+  const logTo = { write: (line) => lines.push(line) };
+  const node = await startNode({ dataDir, id: 'n1', admin: '0.0.0.0:0', logLevel: 'debug', logTo });
+  const url = new URL(node.inspectorUrl);
+  const token = url.searchParams.get('token');
+  const { status } = await fetch(`http://127.0.0.1:${url.port}/metrics`, {
+    headers: { authorization: `Bearer ${token}` },
+  });
+  await node.stop();
+  assert.equal(status, 200);
+  assert.ok(!lines.join('').includes(token), 'the log has the token');
+  const logged = (name) =>
+    lines.map((line) => JSON.parse(line)).find(({ event }) => event === name);
+  return { url, logged };
+};
+
+admin("the inspector's token is in a private file, and not in the log", async () => {
+  const dataDir = join(dir, 'exposed');
+  const file = join(dataDir, 'inspector.url');
+  for (let start = 0; start < 2; start++) {
+    const { url, logged } = await startExposed(dataDir);
+    const { inspector, urlFile } = logged('admin.listening');
+    assert.deepEqual([inspector, urlFile], [`${url.origin}/inspector`, file]);
+    assert.equal(readFileSync(file, 'utf8'), `${url}\n`);
+    if (process.platform !== 'win32') assert.equal(statSync(file).mode & 0o777, 0o600);
+    // Kubernetes opens the files of a volume to its group.
+    chmodSync(file, 0o660);
+  }
+});
+
+admin("a node that cannot save the inspector's URL warns, and starts", async () => {
+  const dataDir = join(dir, 'obstructed');
+  mkdirSync(join(dataDir, 'inspector.url'), { recursive: true });
+  const { logged } = await startExposed(dataDir);
+  assert.equal(logged('admin.url-unsaved').path, join(dataDir, 'inspector.url'));
+  assert.equal(logged('admin.listening').urlFile, undefined);
+});
 
 admin.run();

@@ -88,7 +88,7 @@ const bridgeOf = (stately: string, flags: Flags): Bridge => {
     throw usage(`--sample: expected 0 or more, found ${sampleEvery}`);
   }
   const admin = socketUrlOf('--admin', flags.admin ?? DEFAULT_ADMIN);
-  // Beyond loopback, the address that a node logs at its start has a token in it.
+  // Beyond loopback, the address in a node's `inspector.url` has a token in it.
   const token = admin.searchParams.get('token') ?? tokenOf(flags);
   if (token !== undefined && /[^ -~]/.test(token)) {
     throw usage('the token contains a line break or another invalid character');

@@ -23,7 +23,7 @@ export const LostNode = ({ id }: { readonly id: string | undefined }) => {
       ))}
       .
       {needsToken
-        ? ' If a node asks for a token, open the address that it logged at its latest start.'
+        ? ' If a node asks for a token, open the address in the file inspector.url in its data directory.'
         : ''}
     </span>
   );
