@@ -92,9 +92,11 @@ export class Desk {
     this.#questions = new TurnQueue(parts.node.turns);
   }
 
-  /** Answers `ask` through `tell`, now or later. Never throws, whatever `ask` is. */
-  ask(viewer: string, ask: Ask, tell: (tell: Tell) => void): void {
-    if (ask.type === 'lease') return this.#renew(viewer, ask, tell);
+  /** Answers `ask` through `hear`, now or later. Never throws, whatever `ask` is. */
+  ask(viewer: string, ask: Ask, hear: (tell: Tell) => void): void {
+    const { guard } = this.#parts.recorder;
+    const tell = (told: Tell): void => guard(() => hear(told));
+    if (ask.type === 'lease') return guard(() => this.#renew(viewer, ask, tell));
     if (ask.type === 'leave') return this.#leave(viewer);
     const { id } = ask;
     const answer = (found: unknown): void => {

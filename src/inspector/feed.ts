@@ -7,6 +7,7 @@
 import type { NodeId } from '../core/base/ids.ts';
 import type { Node } from '../node/node.ts';
 import type { AdminSocket, AdminSocketEvents } from '../ports/admin.ts';
+import type { ObserverGuard } from '../node/runtime/telemetry/observer-guard.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
 import type { DataSession } from './data-session.ts';
@@ -20,6 +21,7 @@ export type FeedParts = {
   readonly node: Node;
   readonly desk: Desk;
   readonly clock: Clock;
+  readonly guard: ObserverGuard;
   readonly mayFault: boolean;
   readonly valuesShown: boolean;
   readonly openData: (viewer: string) => DataSession;
@@ -154,11 +156,12 @@ export class Feed {
   }
 
   #askData(viewer: Viewer, { id, request }: Extract<Ask, { type: 'data' }>): void {
-    const { self, openData } = this.#parts;
+    const { self, openData, guard } = this.#parts;
     if (!this.#viewers.has(viewer.name)) return;
+    const tell = (told: Tell): void => guard(() => this.#tell(viewer, self, told));
     (viewer.data ??= openData(viewer.name)).answer(request).then(
-      (answer) => this.#tell(viewer, self, { type: 'answer', id, answer }),
-      (error: Error) => this.#tell(viewer, self, { type: 'refused', id, reason: error.message }),
+      (answer) => tell({ type: 'answer', id, answer }),
+      (error: Error) => tell({ type: 'refused', id, reason: error.message }),
     );
   }
 
@@ -185,12 +188,11 @@ export class Feed {
 
   #renewLater(): Timer {
     return this.#parts.clock.setTimeout(() => {
-      this.#timer = undefined;
+      this.#timer = this.#viewers.size > 0 ? this.#renewLater() : undefined;
       for (const viewer of this.#viewers.values()) {
         viewer.asksLeft = ASKS_PER_SECOND_MAX;
         this.#renew(viewer);
       }
-      if (this.#viewers.size > 0) this.#timer = this.#renewLater();
     }, LEASE_RENEWAL_MS);
   }
 

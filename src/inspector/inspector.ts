@@ -3,9 +3,13 @@ import { clientOver } from '../client/direct-transport.ts';
 import type { NodeId } from '../core/base/ids.ts';
 import { isReadOnly } from '../core/datatypes/operation.ts';
 import type { Node } from '../node/node.ts';
+import { observerGuard } from '../node/runtime/telemetry/observer-guard.ts';
+import type { ObserverGuard } from '../node/runtime/telemetry/observer-guard.ts';
 import type { AdminSocket, AdminSocketEvents } from '../ports/admin.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
+import type { Trace } from '../ports/trace.ts';
+import type { Watch } from '../ports/watch.ts';
 import type { ClientHandler, HandledRequest } from '../wire/client-messages.ts';
 import { DataSession } from './data-session.ts';
 import { Desk } from './desk.ts';
@@ -14,6 +18,7 @@ import type { InspectorAddress } from './data/records.ts';
 import type { Faults } from './faults.ts';
 import { Feed } from './feed.ts';
 import { HealthHistory } from './health-history.ts';
+import { guardedWatch } from './recorder/guarded-watch.ts';
 import { Recorder } from './recorder/recorder.ts';
 import type { RecorderLimits } from './recorder/recorder.ts';
 import { StatelyFeed } from './stately.ts';
@@ -24,6 +29,8 @@ export type InspectorParts = {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly random: Random;
+  /** Takes the inspector's own failure, so it must not be recorded. */
+  readonly trace: Trace;
   /** Whether pages may see value bytes. */
   readonly values: 'shown' | 'hidden';
   /** Present where pages may write, and break things on purpose. */
@@ -39,8 +46,9 @@ export type InspectorHost = {
 };
 
 export type Inspector = {
-  /** The node's watch, from its birth on. */
   readonly recorder: Recorder;
+  /** The recorder as the node's watch, from its birth on. */
+  readonly watch: Watch;
   /** Takes viewers from now on. */
   attach(
     node: Node,
@@ -66,11 +74,32 @@ const withUnsampledLookups = (handler: ClientHandler, recorder: Recorder): Clien
   },
 });
 
+const guardedClock = (clock: Clock, guard: ObserverGuard): Clock => ({
+  ...clock,
+  setTimeout: (task, delayMs) => clock.setTimeout(() => guard(task), delayMs),
+});
+
+type Accept = (socket: AdminSocket) => AdminSocketEvents;
+
+/** The admin listener catches the errors of `accept` itself. */
+const guardedEvents =
+  (accept: Accept, guard: ObserverGuard): Accept =>
+  (socket) => {
+    const events = accept(socket);
+    return {
+      received: (text) => guard(() => events.received(text)),
+      closed: () => guard(() => events.closed()),
+    };
+  };
+
 export const createInspector = (parts: InspectorParts): Inspector => {
-  const { self, clock, random, limits, values, faults } = parts;
-  const recorder = new Recorder({ self, clock, limits });
+  const { self, random, limits, values, faults } = parts;
+  const guard = observerGuard(parts.trace, 'inspector');
+  const clock = guardedClock(parts.clock, guard);
+  const recorder = new Recorder({ self, clock, limits, guard });
   return {
     recorder,
+    watch: guardedWatch(recorder, guard),
     attach: (node, { address, resources }) => {
       const sources = { clock, durations: () => node.requestDurations, resources };
       // Each sampler gives the rates since its own last sample.
@@ -83,7 +112,7 @@ export const createInspector = (parts: InspectorParts): Inspector => {
           loopDelay: { max },
         }),
       );
-      const desk = new Desk({ ...parts, node, recorder, usage, history, address });
+      const desk = new Desk({ ...parts, clock, node, recorder, usage, history, address });
       const shown = { mayFault: faults !== undefined, valuesShown: values === 'shown' };
       const writes = shown.mayFault ? 'allowed' : 'refused';
       const openData = (name: string): DataSession => {
@@ -94,13 +123,13 @@ export const createInspector = (parts: InspectorParts): Inspector => {
         });
         return new DataSession({ name, client, clock, turns: node.turns, values, writes });
       };
-      const feed = new Feed({ self, clock, node, desk, openData, ...shown });
+      const feed = new Feed({ self, clock, guard, node, desk, openData, ...shown });
       const stately = new StatelyFeed({ self, clock, desk, mayFault: shown.mayFault });
       recorder.receive = (from, message) => feed.receive(from, message);
       return {
         sockets: new Map([
-          ['/inspector/feed', feed.accept],
-          ['/inspector/stately', stately.accept],
+          ['/inspector/feed', guardedEvents(feed.accept, guard)],
+          ['/inspector/stately', guardedEvents(stately.accept, guard)],
         ]),
         close: () => {
           stately.close();

@@ -55,6 +55,7 @@ export const LOG_EVENTS = {
   'node.twin': "A peer knows another process with this node's id.",
   'node.writers.resumed': 'This node resumed its writer ids after a graceful shutdown.',
   'partitions.arrived': 'This node became an owner of more partitions.',
+  'observer.failed': 'An observer of requests or actors failed, so its records may have gaps.',
   'peer.dial-crashed': 'A connection attempt failed unexpectedly, and is retried.',
   'peer.down': 'A peer is down.',
   'peer.duplicate': "A peer with this node's own id was refused.",

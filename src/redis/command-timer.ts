@@ -70,15 +70,18 @@ export class CommandTimer {
     const ms = Math.max(command.resultMs, timing?.answerMs ?? 0) + encodingMs;
     // An unknown command could be any text, even a token.
     if (ms < config.slowRequestMs || !commands.has(name)) return;
-    node.activity.slowLog.add({
-      ...(firstKey === undefined ? { op: 'redis' } : { op: 'operate', key: firstKey }),
-      outcome: timing?.outcome ?? (isError(result) ? 'error' : 'ok'),
-      ...timing?.slow,
-      command: name,
-      ms,
-      bytes: command.sentBytes + bytesIn(result),
-      client: this.#client.identity,
-    });
+    const { timer, slowLog } = node.activity;
+    timer.guard(() =>
+      slowLog.add({
+        ...(firstKey === undefined ? { op: 'redis' } : { op: 'operate', key: firstKey }),
+        outcome: timing?.outcome ?? (isError(result) ? 'error' : 'ok'),
+        ...timing?.slow,
+        command: name,
+        ms,
+        bytes: command.sentBytes + bytesIn(result),
+        client: this.#client.identity,
+      }),
+    );
   }
 }
 
@@ -93,7 +96,8 @@ export const loggingOnly = (
     const hear: typeof reply = (answer) => {
       const timing = timer.take(answer);
       timer.count(timing);
-      if (timing?.slow !== undefined) slowLog.log(timing.slow);
+      const slow = timing?.slow;
+      if (slow !== undefined) timer.guard(() => slowLog.log(slow));
       reply(answer);
     };
     return handler.handle(request, hear, deadline);

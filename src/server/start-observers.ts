@@ -33,8 +33,8 @@ export const observersOf = (
     incidents.add('logLinesDropped'),
   );
   const faults = faultsOf(id, options, sites);
-  const inspector = inspectorOf(id, options, faults, config);
   const spared = rateLimitedTrace(log, systemClock);
+  const inspector = inspectorOf(id, options, faults, config, spared);
   const trace = inspector?.recorder.listening(spared) ?? spared;
   const incidents: Incidents = new Incidents(systemClock, trace);
   return { trace, logLevels: log.levels, incidents, inspector, faults };
@@ -58,6 +58,7 @@ const inspectorOf = (
   options: NodeOptions,
   faults: Faults | undefined,
   { slowRequestMs }: Config,
+  trace: Trace,
 ): Inspector | undefined =>
   options.admin === undefined || options.admin === 'off'
     ? undefined
@@ -65,6 +66,7 @@ const inspectorOf = (
         self,
         clock: systemClock,
         random: systemRandom,
+        trace,
         values: options.showValues === true ? 'shown' : 'hidden',
         // Every request that the log calls slow has a story.
         limits: { slowMs: Math.min(RECORDER_LIMITS.slowMs, slowRequestMs) },

@@ -23,6 +23,20 @@ test('a command of many requests is one entry, and each request is counted once'
   assert.equal(countOf(activity), 3);
 });
 
+test('a slow log that throws fails no command', () => {
+  const { client, asked, time, activity } = portWith({ slowRequestMs: 100 });
+  activity.slowLog.add = () => assert.fail('planted');
+  for (let commands = 0; commands < 2; commands++) {
+    client.send('GET a');
+    time.advance(200);
+    asked[commands].answer(null);
+  }
+  assert.deepEqual(
+    activity.logged.map(({ event }) => event),
+    ['observer.failed'],
+  );
+});
+
 test('a slow page of a scan is logged, but only its command is kept', async () => {
   const { client, asked, time, activity } = portWith({ slowRequestMs: 100, partitions: 1 });
   client.send('KEYS *');

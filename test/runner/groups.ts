@@ -55,6 +55,7 @@ const LONG: readonly string[] = [
   'live/environment-files',
   'live/everyday-commands',
   'live/export',
+  'live/failing-observers',
   'live/finding-load',
   'live/first-day',
   'live/forwarded-port',

@@ -3,6 +3,8 @@
  * handled and how many wait, and, while somebody watches, what happens to them.
  */
 import type { AnyActorRef, InspectionEvent } from 'xstate';
+import { unguarded } from '../../node/runtime/telemetry/observer-guard.ts';
+import type { ObserverGuard } from '../../node/runtime/telemetry/observer-guard.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { plain } from '../data/facts.ts';
 import type { ActorGauge, TakenTransition } from '../data/records.ts';
@@ -13,6 +15,7 @@ import type { Happening } from './translate.ts';
 
 export type ActorObserverParts = {
   readonly clock: Clock;
+  readonly guard?: ObserverGuard;
   /** Since the epoch. */
   readonly nowMs: () => number;
   /** Records that one actor may make in a second; further events are only counted. */
@@ -62,7 +65,7 @@ export class ActorObserver {
   observe(): void {
     if (this.#supervisor === undefined || this.#unobserve !== undefined) return;
     const translators = new Map<string, (event: InspectionEvent) => void>();
-    const subscription = this.#supervisor.system.inspect((event) => {
+    const see = (event: InspectionEvent): void => {
       const ref = event.actorRef as unknown as AnyActorRef & { readonly systemId?: string };
       const name = nameOf(ref, this.#supervisor!);
       const isSpawned = event.type === '@xstate.snapshot' && name !== 'node' && !ref.systemId;
@@ -81,7 +84,9 @@ export class ActorObserver {
         translators.set(name, translate);
       }
       translate(event);
-    });
+    };
+    const { guard = unguarded } = this.#parts;
+    const subscription = this.#supervisor.system.inspect((event) => guard(() => see(event)));
     this.#unobserve = () => subscription.unsubscribe();
   }
 

@@ -50,7 +50,8 @@ export class Ear implements CoordinatorWatch {
     tell({ type: 'born', what: machine, facts });
     const { ports } = input as { readonly ports: object };
     const within = (task: () => void): void => recorder.within(this.#cause, task);
-    this.input = { ...input, ports: listenedPorts(ports, input, recorder.self, tell, within) };
+    const listened = listenedPorts(ports, input, recorder.self, tell, within, recorder.guard);
+    this.input = { ...input, ports: listened };
     this.inspect = translator(tell);
   }
 

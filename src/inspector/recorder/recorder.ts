@@ -15,6 +15,8 @@ import { TopK } from '../../core/collections/top-k.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { parseTraceparent } from '../../core/base/traceparent.ts';
 import { hexOfKey } from '../../core/base/key-text.ts';
+import { unguarded } from '../../node/runtime/telemetry/observer-guard.ts';
+import type { ObserverGuard } from '../../node/runtime/telemetry/observer-guard.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { RequestSeen } from '../../ports/request-seen.ts';
 import type { Trace } from '../../ports/trace.ts';
@@ -85,6 +87,7 @@ export type RecorderParts = {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly limits?: Partial<RecorderLimits> | undefined;
+  readonly guard?: ObserverGuard;
 };
 
 export type Sink = {
@@ -96,6 +99,8 @@ export type Sink = {
 const scattered = (request: RequestId): number => Math.imul(request, 0x9e3779b1) >>> 8;
 
 export class Recorder implements Watch {
+  /** Guards the callbacks that the recorder hands out; `guardedWatch` guards its methods. */
+  readonly guard: ObserverGuard;
   readonly #self: NodeId;
   readonly #clock: Clock;
   readonly #limits: RecorderLimits;
@@ -125,7 +130,8 @@ export class Recorder implements Watch {
   /** Takes what the inspectors of other nodes ask and tell; set by the feed of this one. */
   receive: (from: NodeId, message: PeerMessage) => void = () => undefined;
 
-  constructor({ self, clock, limits }: RecorderParts) {
+  constructor({ self, clock, limits, guard = unguarded }: RecorderParts) {
+    this.guard = guard;
     this.#self = self;
     this.#clock = clock;
     this.#limits = { ...RECORDER_LIMITS, ...limits };
@@ -135,6 +141,7 @@ export class Recorder implements Watch {
     this.#lastNumber = Math.floor(clock.wallMs());
     this.#actors = new ActorObserver({
       clock,
+      guard,
       nowMs: () => this.nowMs(),
       recordsPerSecond: this.#limits.actorRecordsPerSecond,
       tell: (actor, happening) => this.tell(actor, happening),
@@ -222,8 +229,10 @@ export class Recorder implements Watch {
     return {
       log: (level, event, facts) => {
         trace.log(level, event, facts);
-        if (event === 'actor.crashed') this.#actors.crashed(String(facts?.['actor']));
-        this.tell('log', { type: 'log', what: event, state: level, facts: shortFacts(facts) });
+        this.guard(() => {
+          if (event === 'actor.crashed') this.#actors.crashed(String(facts?.['actor']));
+          this.tell('log', { type: 'log', what: event, state: level, facts: shortFacts(facts) });
+        });
       },
     };
   }
@@ -312,13 +321,15 @@ export class Recorder implements Watch {
     try {
       this.within(cause, () =>
         task((answer) => {
-          this.tell(actor, {
-            type: 'sent',
-            what: answer.type,
-            peer: from,
-            cause,
-            ...messageFacts(answer),
-          });
+          this.guard(() =>
+            this.tell(actor, {
+              type: 'sent',
+              what: answer.type,
+              peer: from,
+              cause,
+              ...messageFacts(answer),
+            }),
+          );
           reply(answer);
         }),
       );

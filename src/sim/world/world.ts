@@ -262,6 +262,11 @@ export class World {
           // A process that died during a pause may still be told of a connection that closed then.
           if (host.lives !== life) return;
           this.say(`${host.id} ${level} ${event} ${JSON.stringify(facts ?? {})}`);
+          if (event !== 'observer.failed') return;
+          // A node survives this bug, but a run must not. The node would catch an error thrown here.
+          this.clock.schedule(() => {
+            throw new Error(`an observer of ${host.id} failed: ${JSON.stringify(facts)}`);
+          }, 0);
         },
       },
       failed: (reason) => {

@@ -1,6 +1,7 @@
 /** The long-lived actors in the log: each change of state, while somebody wants to read it. */
-import type { AnyActorRef } from 'xstate';
+import type { AnyActorRef, InspectionEvent } from 'xstate';
 import type { LogLevels, Trace } from '../../../ports/trace.ts';
+import { observerGuard } from './observer-guard.ts';
 
 /**
  * Logs what moves the actors under `supervisor`, at level debug. Looks at nothing while no level asks
@@ -11,11 +12,12 @@ export const actorLog = (
   trace: Trace,
   levels: Pick<LogLevels, 'general' | 'subjects'>,
 ): (() => void) => {
+  const guard = observerGuard(trace, 'actor log');
   let stop: (() => void) | undefined;
   /** Most actors live for one exchange. */
   let states = new WeakMap<AnyActorRef, string>();
   const begin = (): (() => void) => {
-    const subscription = supervisor.system.inspect((happening) => {
+    const see = (happening: InspectionEvent): void => {
       if (happening.type !== '@xstate.snapshot') return;
       const ref = happening.actorRef as unknown as AnyActorRef;
       const { value } = happening.snapshot as { readonly value?: unknown };
@@ -25,7 +27,8 @@ export const actorLog = (
       const { systemId } = ref as { readonly systemId?: string };
       const actor = ref === supervisor ? 'node' : (systemId ?? ref.id);
       trace.log('debug', 'actor.moved', { actor, on: happening.event.type, to: state });
-    });
+    };
+    const subscription = supervisor.system.inspect((happening) => guard(() => see(happening)));
     return () => subscription.unsubscribe();
   };
   return () => {
