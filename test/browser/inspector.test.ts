@@ -172,6 +172,15 @@ inspector('one put is stepped through: arrows, states lit in its chart, quorum',
   assert.deepEqual([...seen], ['minting', 'writing', 'lingering', 'done']);
   assert.match(await page.locator('[data-count=acked]').innerText(), /acked 3 of W = 2/);
   assert.ok((await chart.locator('.state.lit').count()) === 1);
+  await page.getByLabel('play').click();
+  await eventually(
+    'it plays while other requests arrive',
+    async () => {
+      await client.get('stepped');
+      return (await page.locator('.step.now[data-step="4"]').count()) === 1;
+    },
+    { withinMs: DEADLINE_MS },
+  );
   await page.getByRole('button', { name: 'waterfall' }).click();
   assert.ok((await page.locator('.bar-row').count()) >= 4);
 });

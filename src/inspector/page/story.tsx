@@ -22,6 +22,8 @@ import { ask, recording, selectedCause, stories, tellingSince, tick } from './st
 import { show } from './views.ts';
 import { Waterfall } from './waterfall.tsx';
 
+const STEP_MS = 600;
+
 const cursor = signal(0);
 const drawing = signal<'sequence' | 'waterfall'>('sequence');
 const playing = signal(false);
@@ -84,14 +86,16 @@ export const Story = ({
   useEffect(() => {
     if (replayed) fetchRecords(row);
   }, [row.cause, replayed]);
+  const isLast = at >= steps.length - 1;
+  // A live page is drawn more often than a step lasts, so only a new step may restart the timer.
   useEffect(() => {
     if (!playing.value) return undefined;
     const timer = setTimeout(() => {
-      if (cursor.value >= steps.length - 1) playing.value = false;
+      if (isLast) playing.value = false;
       else cursor.value = at + 1;
-    }, 600);
+    }, STEP_MS);
     return () => clearTimeout(timer);
-  });
+  }, [playing.value, at, isLast]);
   const onSelect = (step: number): void => {
     playing.value = false;
     cursor.value = Math.max(0, Math.min(step, steps.length - 1));
