@@ -302,6 +302,39 @@ inspector('what was read of one key is not put with another', async () => {
   await form.getByRole('button', { name: 'put', exact: true }).waitFor();
 });
 
+inspector('the form shows the state of its latest request, and of no earlier one', async () => {
+  const held = [];
+  let isHolding = false;
+  await page.routeWebSocket(/feed/, (socket) => {
+    const server = socket.connectToServer();
+    socket.onMessage((text) => {
+      if (isHolding && text.includes('"operate"')) held.push(() => server.send(text));
+      else server.send(text);
+    });
+  });
+  await page.reload();
+  await view('faults');
+  const form = panel('write');
+  const output = form.locator('output');
+  const put = async (key) => {
+    await form.getByLabel('key').fill(key);
+    await form.getByRole('button', { name: 'put', exact: true }).click();
+  };
+  await put('form:first');
+  await says(output, 'applied');
+  isHolding = true;
+  await put('form:late');
+  await says(output, /^put form:late at n1: pending$/);
+  isHolding = false;
+  await put('k'.repeat(5000));
+  await output.locator('.tag.failed').waitFor();
+  held[0]();
+  await view('requests');
+  await says(page.locator('tr[data-cause]'), /form:late.*applied/);
+  await view('faults');
+  assert.equal(await output.locator('.tag.failed').count(), 1);
+});
+
 inspector('a request opened while it lingers goes on to its end by itself', async () => {
   await view('faults');
   const row = page.locator('[data-process=n3]');

@@ -18,7 +18,15 @@ const SKEWS = [
   [-3_600_000, '1 h behind'],
 ] as const;
 
-const answer = signal<(Written & { readonly key: string }) | undefined>(undefined);
+/** A request of the form. It is pending until it has an answer, or the reason why it has none. */
+type Sent = {
+  readonly node: string;
+  readonly operation: Operation;
+  readonly answer?: Written;
+  readonly failure?: string;
+};
+
+const latest = signal<Sent | undefined>(undefined);
 const draft = signal({ key: 'cart:alice', value: 'milk', node: '', isForAll: false });
 
 const faultsOf = (id: string): FaultsView | undefined => nodes.value.get(id)?.gauges.faults;
@@ -225,21 +233,30 @@ const Links = ({ ids }: { readonly ids: readonly string[] }) => {
   );
 };
 
+const sendFromForm = (node: string, operation: Operation): void => {
+  const pending = { node, operation };
+  latest.value = pending;
+  const settle = (end: Pick<Sent, 'answer' | 'failure'>): void => {
+    if (latest.value === pending) latest.value = { ...pending, ...end };
+  };
+  operate(node, operation).then(
+    (answer) => settle({ answer }),
+    (error: Error) => settle({ failure: error.message }),
+  );
+};
+
 const RequestForm = ({ ids }: { readonly ids: readonly string[] }) => {
   const { key, value, node, isForAll } = draft.value;
   const at = ids.includes(node) ? node : serving();
-  const seen = answer.value;
+  const sent = latest.value;
   // A context is valid only for the key that was read.
-  const context = seen?.type === 'value' && seen.key === key ? seen.context : undefined;
+  const context =
+    sent?.answer?.type === 'value' && sent.operation.key === key ? sent.answer.context : undefined;
   const change = (part: Partial<typeof draft.value>): void => {
     draft.value = { ...draft.value, ...part };
   };
-  const send = (operation: Operation): void => {
-    operate(at, isForAll ? { ...operation, scope: 'all' } : operation).then(
-      (written) => (answer.value = { ...written, key: operation.key }),
-      (error: Error) => (trouble.value = `${at}: ${error.message}`),
-    );
-  };
+  const send = (operation: Operation): void =>
+    sendFromForm(at, isForAll ? { ...operation, scope: 'all' } : operation);
   return (
     <form
       class="request-form"
@@ -285,17 +302,32 @@ const RequestForm = ({ ids }: { readonly ids: readonly string[] }) => {
         </button>
         <button class="primary">{context === undefined ? 'put' : 'put with what was read'}</button>
       </span>
-      {seen === undefined ? null : <Answered written={seen} />}
+      {sent === undefined ? null : <RequestState sent={sent} />}
     </form>
   );
 };
+
+const RequestState = ({ sent: { node, operation, answer, failure } }: { readonly sent: Sent }) => (
+  <output>
+    {operation.type} <code>{operation.key}</code> at {node}:{' '}
+    {answer !== undefined ? (
+      <Answered written={answer} />
+    ) : failure !== undefined ? (
+      <>
+        <span class="tag failed">no result</span> {failure}
+      </>
+    ) : (
+      <span class="tag">pending</span>
+    )}
+  </output>
+);
 
 const Answered = ({ written }: { readonly written: Written }) => {
   const { type, code, message, values, siblings, cause } = written;
   // The story comes after the answer.
   void tick.value;
   return (
-    <output>
+    <>
       <span class={`tag ${type === 'failed' ? 'failed' : 'ok'}`}>{code ?? type}</span>{' '}
       {message ?? ''}
       {values === undefined
@@ -306,6 +338,6 @@ const Answered = ({ written }: { readonly written: Written }) => {
       <button type="button" disabled={!stories.has(cause)} onClick={() => openStory(cause)}>
         show its steps
       </button>
-    </output>
+    </>
   );
 };
