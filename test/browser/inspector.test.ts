@@ -100,6 +100,20 @@ const statusNow = async (): Promise<Status> => (await client.status()) as unknow
 const says = (place: Locator, text: string | RegExp): Promise<void> =>
   place.filter({ hasText: text }).first().waitFor();
 
+/** Presses a button of the Log, and returns the path of the download. */
+const saved = async (name: string): Promise<string> => {
+  const [download] = await Promise.all([
+    page.waitForEvent('download'),
+    page.getByRole('button', { name, exact: true }).click(),
+  ]);
+  return download.path();
+};
+
+const savedLog = async () => {
+  await view('log');
+  return JSON.parse(readFileSync(await saved('JSON'), 'utf8')).records;
+};
+
 /** Runs in the page; the tests themselves know no DOM. */
 const CONTRASTS = `(() => {
   const probe = document.body.appendChild(document.createElement('i'));
@@ -188,7 +202,7 @@ inspector('one put is stepped through: arrows, states lit in its chart, quorum',
 inspector('the waterfall shows on its time axis that a put waited for a slow disk', async () => {
   await view('faults');
   const disks = ['n1', 'n2', 'n3'].map((id) => page.getByLabel(`disk of ${id}`));
-  for (const disk of disks) await disk.selectOption('100');
+  for (const disk of disks) await disk.selectOption('500');
   const form = panel('write');
   await form.getByRole('button', { name: 'put', exact: true }).click();
   await says(form.locator('output'), 'applied');
@@ -197,6 +211,21 @@ inspector('the waterfall shows on its time axis that a put waited for a slow dis
   await page.getByRole('button', { name: 'waterfall' }).click();
   await says(page.locator('[data-bar=disk]'), /waiting for disk\s*(?:\d{3} ms|[\d.]+ s)/);
   await says(page.locator('.waterfall p'), /Waiting for the disk of n\d took/);
+  // The coordinator repeats its sync meanwhile. That must not move the times of the replicas.
+  const recorded = await savedLog();
+  const { cause } = recorded.findLast(({ type, what }) => type === 'born' && what === 'put');
+  const [sent, heard] = ['sent', 'heard'].map((type) =>
+    recorded.filter((each) => each.cause === cause && each.type === type && each.what === 'write'),
+  );
+  await page.goBack();
+  for (const { node, atMs } of heard) {
+    const tookMs = atMs - sent.find(({ peer }) => peer === node).atMs;
+    const bar = page.locator('[data-bar=message]', { hasText: RegExp(`write .*→ ${node}`) });
+    const shown = await bar.first().locator('.bar-time').innerText();
+    const shownMs = parseFloat(shown) * (shown.endsWith(' s') ? 1000 : 1);
+    assert.ok(Math.abs(shownMs - tookMs) <= 50, `${shown} for ${tookMs} ms`);
+  }
+  assert.equal(heard.length, 2);
   const axis = await page.locator('.axis-label').allInnerTexts();
   assert.ok(axis[0] === '0 ms' && axis.length >= 2, axis.join());
   await says(page.locator('.chart .state.shared'), 'any state');
@@ -708,13 +737,6 @@ inspector(
     while ((await heard.count()) === 0) await client.put('while:paused', 'x');
     await view('log');
     assert.equal(await panel('log').locator('tbody').innerText(), before);
-    const saved = async (name: string): Promise<string> => {
-      const [download] = await Promise.all([
-        page.waitForEvent('download'),
-        page.getByRole('button', { name, exact: true }).click(),
-      ]);
-      return download.path();
-    };
     const trace = JSON.parse(readFileSync(await saved('Perfetto'), 'utf8')) as {
       traceEvents: { ph: string }[];
     };

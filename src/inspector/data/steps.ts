@@ -52,36 +52,39 @@ const HEARD_AS: Readonly<Record<string, readonly string[]>> = {
 const isHeardAs = (said: string, heard: string): boolean =>
   HEARD_AS[said]?.includes(heard) ?? said === heard;
 
-/** Milliseconds to add to each node's times so that nothing is heard before it was said. */
-const clockOffsets = (records: readonly InspectionRecord[]): ReadonlyMap<string, number> => {
-  const [first] = records;
+/** For each message that arrived, the record of its arrival. Repeated messages pair up in order. */
+type Arrivals = ReadonlyMap<InspectionRecord, InspectionRecord>;
+
+const arrivalsIn = (records: readonly InspectionRecord[]): Arrivals => {
+  const arrivals = new Map<InspectionRecord, InspectionRecord>();
+  const unpaired = new Set(records);
+  for (const said of records) {
+    if (said.type !== 'sent') continue;
+    const heard = records.find((each) => unpaired.has(each) && isHearing(said, each));
+    if (heard === undefined) continue;
+    unpaired.delete(heard);
+    arrivals.set(said, heard);
+  }
+  return arrivals;
+};
+
+/**
+ * Milliseconds to add to each node's times so that nothing is heard before it was said. The clock of
+ * the first of `nodes` is the reference.
+ */
+const clockOffsets = (nodes: Iterable<string>, arrivals: Arrivals): ReadonlyMap<string, number> => {
   const offsets = new Map<string, number>();
-  if (first === undefined) return offsets;
-  offsets.set(first.node, 0);
-  for (const node of new Set(records.map((record) => record.node))) {
-    if (offsets.has(node)) continue;
+  for (const node of nodes) {
     let [least, most] = [-Infinity, Infinity];
-    for (const said of records) {
-      if (said.type !== 'sent') continue;
-      const base = offsets.get(said.node);
-      if (base !== undefined && said.peer === node) {
-        const heard = records.find(
-          (each) => each.node === node && each.type === 'heard' && isHeardAs(said.what, each.what),
-        );
-        if (heard !== undefined) least = Math.max(least, said.atMs + base - heard.atMs);
-      }
-      if (said.node === node && said.peer !== undefined && offsets.has(said.peer)) {
-        const heard = records.find((each) => isAnswer(said, each));
-        if (heard !== undefined) {
-          most = Math.min(most, heard.atMs + offsets.get(said.peer)! - said.atMs);
-        }
-      }
+    for (const [said, heard] of arrivals) {
+      const tookMs = heard.atMs - said.atMs;
+      const [sender, receiver] = [offsets.get(said.node), offsets.get(heard.node)];
+      if (heard.node === node && sender !== undefined) least = Math.max(least, sender - tookMs);
+      if (said.node === node && receiver !== undefined) most = Math.min(most, receiver + tookMs);
     }
-    const fits = least <= 0 && most >= 0;
-    offsets.set(
-      node,
-      fits ? 0 : Number.isFinite(least + most) ? (least + most) / 2 : Math.max(least, 0),
-    );
+    const nearestToZero = Math.min(Math.max(least, 0), most);
+    const isSkewed = nearestToZero !== 0 && Number.isFinite(least + most);
+    offsets.set(node, isSkewed ? (least + most) / 2 : nearestToZero);
   }
   return offsets;
 };
@@ -106,7 +109,8 @@ export const stepsOf = (
   const births = records.findIndex(({ type }) => type === 'born');
   const first = records[Math.max(births, 0)];
   if (first === undefined) return [];
-  const offsets = clockOffsets([first, ...records.filter((record) => record !== first)]);
+  const arrivals = arrivalsIn(records);
+  const offsets = clockOffsets(new Set([first, ...records].map(({ node }) => node)), arrivals);
   const time = (record: InspectionRecord): number =>
     record.atMs + (offsets.get(record.node) ?? 0) - first.atMs;
   const tellers = new Set(telling);
@@ -127,16 +131,8 @@ export const stepsOf = (
       type === 'sent' && (what === 'repair' || what === 'pass on') ? peer : [],
     ),
   );
-  const used = new Set<InspectionRecord>();
+  const used = new Set(arrivals.values());
   const steps: Step[] = [];
-  const heardAs = new Map<InspectionRecord, InspectionRecord>();
-  for (const said of records) {
-    if (said.type !== 'sent') continue;
-    const heard = records.find((each) => !used.has(each) && isHearing(said, each));
-    if (heard === undefined) continue;
-    used.add(heard);
-    heardAs.set(said, heard);
-  }
   // Earlier replies go to the next coordinator: after a read ahead, or before the other sites are asked.
   const replies = records.filter(
     ({ type, what, node }) => type === 'did' && what === 'reply' && node === first.node,
@@ -173,7 +169,7 @@ export const stepsOf = (
     } else if (type === 'did')
       steps.push({ ...base, ...shown, kind: 'did', label: inPlainWords(what) });
     else if (type === 'sent' && peer !== undefined) {
-      const heard = heardAs.get(record);
+      const heard = arrivals.get(record);
       // The pages of scans and ranges are asked for without a cause, so no replica records that.
       const isTold =
         what !== 'list' && what !== 'read rows' && (what !== 'written' || !unawaited.has(node));

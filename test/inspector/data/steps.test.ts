@@ -111,6 +111,23 @@ steps('a read repair arrives, and nobody waits for its answer', () => {
   assert.equal(certaintyOf('written', story, ['n1']), 'assumed');
 });
 
+steps('a repeated message shifts no clock, and a skewed clock is corrected', () => {
+  for (const skewMs of [0, 60_000, -60_000]) {
+    const durable = { durable: true };
+    const story = [
+      record('n1', 'born', 'put', { atMs: 0 }),
+      ...[0, 200, 400].flatMap((atMs) => [
+        record('n1', 'sent', 'sync', { atMs, peer: 'n2' }),
+        record('n2', 'heard', 'sync', { atMs: atMs + 4 + skewMs, peer: 'n1' }),
+      ]),
+      record('n2', 'sent', 'written', { atMs: 504 + skewMs, peer: 'n1', facts: durable }),
+      record('n1', 'event', 'replica.acked', { atMs: 508, facts: { node: 'n2', ...durable } }),
+    ];
+    const took = stepsOf(story).flatMap(({ atMs, endMs }) => (endMs ? endMs - atMs : []));
+    assert.deepEqual(took, [4, 4, 4, 4]);
+  }
+});
+
 steps('what was refused at once had no coordinator', () => {
   const story = [
     record('n1', 'born', 'put'),
