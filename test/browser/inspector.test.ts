@@ -422,6 +422,54 @@ inspector('the address says what is open: for a link, a reload and the back butt
   await says(panel('story').locator('h2'), 'linked:to');
 });
 
+inspector('the link to a request shows all its steps, or says that some are missing', async () => {
+  await view('faults');
+  const form = panel('write');
+  await form.getByLabel('key').fill('reopened');
+  await form.getByRole('button', { name: 'put', exact: true }).click();
+  await form.getByRole('button', { name: 'show its steps' }).click();
+  await page.waitForSelector('.step:has-text("coordinator done")');
+  const cause = new URLSearchParams(page.url().split('?')[1]).get('request');
+  // These push the request out of its coordinator's backlog, but not out of the replicas'.
+  await using direct = connect(ready.nodes[0]!.url);
+  for (let i = 0; i < 80; i++) await direct.put(`later:${i}`, 'x');
+  await page.reload();
+  await says(panel('story').locator('.note'), 'Replayed');
+  await page.waitForSelector('.step:has-text("assigning dot")');
+  assert.equal(await page.locator('.step.is-arrow.known:has-text("write")').count(), 2);
+
+  let forgets = (record) => record.node === 'n1';
+  await page.routeWebSocket(/feed/, (socket) => {
+    socket.connectToServer().onMessage((text) => {
+      const message = JSON.parse(String(text));
+      const { tell } = message;
+      if (tell?.type === 'records') {
+        tell.records = tell.records.filter((each) => !forgets(each));
+        tell.stories = tell.stories.filter((each) => each.cause !== cause);
+      }
+      socket.send(JSON.stringify(message));
+    });
+  });
+  await page.reload();
+  await says(panel('story').locator('.note'), 'This trace is partial');
+
+  // A replica whose backlog begins after a request cannot tell that its write was lost.
+  await view('faults');
+  await form.getByRole('button', { name: 'put', exact: true }).click();
+  await says(form.locator('output'), 'applied');
+  await form.getByRole('button', { name: 'show its steps' }).click();
+  const untilMs = Date.now() + 1500;
+  forgets = ({ node, atMs }) => node === 'n2' && atMs < untilMs;
+  await page.reload();
+  await page.waitForSelector('.step.is-arrow.known:has-text("write")');
+  await eventually('n2 has told of later times', async () =>
+    (await savedLog()).some(({ node }) => node === 'n2'),
+  );
+  await view('requests');
+  await page.waitForSelector('.step.is-arrow.assumed:has-text("write")');
+  assert.equal(await page.locator('.step.lost').count(), 0);
+});
+
 inspector('a paused list of requests stays as it is', async () => {
   await view('requests');
   const list = panel('requests');

@@ -100,6 +100,10 @@ const isAnswer = (said: InspectionRecord, heard: InspectionRecord): boolean =>
   (typeof heard.facts['durable'] !== 'boolean' ||
     heard.facts['durable'] === said.facts?.['durable']);
 
+/** Whether the records of a request include its start, on the node that its client asked. */
+export const hasBeginning = (records: readonly InspectionRecord[]): boolean =>
+  records.some(({ type, node, cause }) => type === 'born' && cause?.startsWith(`${node}.`));
+
 /** `unsorted`: records of one cause. `telling`: nodes that have reported all they heard of it. */
 export const stepsOf = (
   unsorted: readonly InspectionRecord[],
@@ -116,10 +120,7 @@ export const stepsOf = (
   const tellers = new Set(telling);
   // Until the request has ended, messages may still arrive. A node that was not recording when it began
   // the request does not tell what arrived.
-  const isWhole = records.some(
-    ({ type, node, cause }) => type === 'born' && cause?.startsWith(`${node}.`),
-  );
-  const over = isWhole && records.some(({ type }) => type === 'ended');
+  const over = hasBeginning(records) && records.some(({ type }) => type === 'ended');
   const refused = new Set(
     records.flatMap(({ type, what, actor }) =>
       type === 'ended' && what === 'refused' ? actor : [],

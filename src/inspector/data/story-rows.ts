@@ -70,6 +70,30 @@ const afterAllSites = (own: StorySummary, rest: StorySummary | undefined): Story
   };
 };
 
+/** The nodes that ran a machine for the request, but whose start of it is not in `records`. */
+export const unrecordedNodes = (
+  { parts }: StoryRow,
+  records: readonly InspectionRecord[],
+): readonly string[] => {
+  const born = new Set(records.filter(({ type }) => type === 'born').map(actorOf));
+  const missing = Object.values(parts).filter(
+    ({ node, machine, request }) => !born.has(actorOf({ node, actor: `${machine} ${request}` })),
+  );
+  return [...new Set(missing.map(({ node }) => node))];
+};
+
+/** `records`, with `replayed` in place of what remains of the same machines. */
+export const withReplayed = (
+  records: readonly InspectionRecord[],
+  replayed: readonly InspectionRecord[],
+): readonly InspectionRecord[] => {
+  const actors = new Set(replayed.map(actorOf));
+  return [...replayed, ...records.filter((record) => !actors.has(actorOf(record)))];
+};
+
+const actorOf = ({ node, actor }: Pick<InspectionRecord, 'node' | 'actor'>): string =>
+  `${node} ${actor}`;
+
 /** Each request, followed by its parts. A part that several requests share follows each of them. */
 export const nested = (rows: readonly StoryRow[]): readonly (readonly StoryRow[])[] => {
   const byCause = new Map(rows.map((row) => [row.cause, row]));

@@ -81,6 +81,8 @@ export const frozenStories = signal<readonly StoryRow[] | undefined>(undefined);
 export const selectedCause = signal<string | undefined>(undefined);
 /** The latest record of each node. */
 const lastTold = new Map<string, InspectionRecord>();
+/** For each node, the time since which none of its records is missing. */
+const completeSinceMs = new Map<string, number>();
 
 let knownIds: readonly string[] = [];
 
@@ -206,6 +208,7 @@ const forgetEverything = (): void => {
   stories.clear();
   actorRecords.clear();
   lastTold.clear();
+  completeSinceMs.clear();
   frozen.value = undefined;
   frozenStories.value = undefined;
   selectedCause.value = undefined;
@@ -245,14 +248,15 @@ export const happened = (): readonly (typeof records)[number][] => {
 };
 
 /**
- * Nodes that have sent records from after all messages of `cause` must have arrived. None if
+ * Nodes whose records reach from before `cause` until all its messages must have arrived. None if
  * records were dropped, since then nothing is certain.
  */
 export const tellingSince = (cause: string): readonly string[] => {
   if (records.some((each) => 'dropped' in each)) return [];
-  const ofCause = stories.get(cause)?.records ?? [];
+  const { records: ofCause = [], startMs = 0 } = stories.get(cause) ?? {};
   const sinceMs = Math.max(...ofCause.map(({ atMs }) => atMs)) + ARRIVED_MS;
-  return [...new Set(records.flatMap(({ atMs, node }) => (atMs > sinceMs ? node : [])))];
+  const telling = new Set(records.flatMap(({ atMs, node }) => (atMs > sinceMs ? node : [])));
+  return [...telling].filter((node) => (completeSinceMs.get(node) ?? Infinity) <= startMs);
 };
 
 const send = (message: PageMessage): void => {
@@ -282,7 +286,12 @@ const hear = (message: FeedMessage): void => {
     case 'records': {
       send({ type: 'taken', records: tell.records.length });
       if (recording.value !== undefined) return;
-      for (const record of tell.records) if (isNews(lastTold, record)) take(record);
+      for (const record of tell.records) {
+        const isNext = record.seq - 1 === lastTold.get(node)?.seq;
+        if (!isNews(lastTold, record)) continue;
+        if (!isNext) completeSinceMs.delete(node);
+        take(record);
+      }
       for (const story of tell.stories) takeStory(stories, story);
       forgetOldest(stories, selectedCause.value);
       if (tell.dropped > 0) {
@@ -344,6 +353,10 @@ const refreshRing = async (node: string): Promise<void> => {
 const take = (record: InspectionRecord): void => {
   records.push(record);
   takeRecord(stories, record);
+  // Log events are kept for longer than the records around them.
+  if (!isLogEvent(record) && !completeSinceMs.has(record.node)) {
+    completeSinceMs.set(record.node, record.atMs);
+  }
   if (record.cause !== undefined) return;
   const name = `${record.node} ${record.actor}`;
   const kept = actorRecords.get(name) ?? [];

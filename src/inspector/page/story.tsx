@@ -3,6 +3,7 @@ import { computed, signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { InspectionRecord } from '../data/records.ts';
+import { unrecordedNodes, withReplayed } from '../data/story-rows.ts';
 import type { StoryRow } from '../data/story-rows.ts';
 import {
   Empty,
@@ -16,7 +17,7 @@ import {
 } from './bits.tsx';
 import { MachineChart } from './chart.tsx';
 import { Sequence } from './sequence.tsx';
-import { CLIENT, stepsOf } from '../data/steps.ts';
+import { CLIENT, hasBeginning, stepsOf } from '../data/steps.ts';
 import type { Step } from '../data/steps.ts';
 import { ask, recording, selectedCause, stories, tellingSince, tick } from './store.ts';
 import { show } from './views.ts';
@@ -27,6 +28,7 @@ const STEP_MS = 600;
 const cursor = signal(0);
 const drawing = signal<'sequence' | 'waterfall'>('sequence');
 const playing = signal(false);
+/** Replayed records, by `node cause`. */
 const fetched = signal<ReadonlyMap<string, readonly InspectionRecord[]>>(new Map());
 const trouble = signal<string | undefined>(undefined);
 
@@ -34,7 +36,8 @@ const trouble = signal<string | undefined>(undefined);
 const progress = computed(() => {
   void tick.value;
   const cause = selectedCause.value ?? '';
-  return `${stories.get(cause)?.records.length} ${tellingSince(cause).join()}`;
+  const { records, summary } = stories.get(cause) ?? {};
+  return `${records?.length} ${summary?.request} ${tellingSince(cause).join()}`;
 });
 
 /** Opens a request at its last step, or at `step`. */
@@ -51,16 +54,17 @@ export const openStory = (cause: string | undefined): void => {
   show('requests');
 };
 
-/** Only the coordinator's node has the events of a request that was not sampled. */
-const fetchRecords = ({ cause, summary }: StoryRow): void => {
-  if (summary === undefined) return;
+/** A coordinator's node keeps its events, even if they were not recorded or the records are gone. */
+const fetchReplay = (node: string, cause: string): void => {
   if (recording.value !== undefined) {
     trouble.value = 'The recording has the outcome of this request, but not its events.';
     return;
   }
-  ask<readonly InspectionRecord[]>(summary.node, { type: 'story', cause }).then(
-    (records) => (fetched.value = new Map(fetched.value).set(cause, records)),
-    (error: Error) => (trouble.value = error.message),
+  ask<readonly InspectionRecord[]>(node, { type: 'story', cause }).then(
+    (records) => (fetched.value = new Map(fetched.value).set(`${node} ${cause}`, records)),
+    (error: Error) => {
+      if (selectedCause.value === cause) trouble.value = error.message;
+    },
   );
 };
 
@@ -79,13 +83,15 @@ export const Story = ({
   readonly title: ComponentChildren;
 }) => {
   void progress.value;
-  const replayed = row.records.length === 0;
-  const records = replayed ? (fetched.value.get(row.cause) ?? []) : row.records;
-  const steps = stepsOf(records, replayed ? [] : tellingSince(row.cause));
+  const unrecorded = unrecordedNodes(row, row.records);
+  const replayed = unrecorded.flatMap((node) => fetched.value.get(`${node} ${row.cause}`) ?? []);
+  const records = withReplayed(row.records, replayed);
+  const isPartial = !hasBeginning(records) || unrecordedNodes(row, records).length > 0;
+  const steps = stepsOf(records, unrecorded.length > 0 ? [] : tellingSince(row.cause));
   const at = Math.min(cursor.value, steps.length - 1);
   useEffect(() => {
-    if (replayed) fetchRecords(row);
-  }, [row.cause, replayed]);
+    for (const node of unrecorded) fetchReplay(node, row.cause);
+  }, [row.cause, unrecorded.join()]);
   const isLast = at >= steps.length - 1;
   // A live page is drawn more often than a step lasts, so only a new step may restart the timer.
   useEffect(() => {
@@ -130,10 +136,12 @@ export const Story = ({
         </Empty>
       ) : (
         <>
-          {replayed ? (
+          {isPartial ? (
+            <p class="note">This trace is partial: the records of a coordinator are missing.</p>
+          ) : replayed.length > 0 ? (
             <p class="note">
-              Not sampled: its coordinator kept the events and replayed them. What the other nodes
-              did is assumed, and drawn dashed.
+              Replayed from the events that its coordinator kept. Where other nodes have no records,
+              their part is assumed, and drawn dashed.
             </p>
           ) : null}
           <Failure steps={steps} />
