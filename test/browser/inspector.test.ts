@@ -5,7 +5,7 @@
  * Needs Debian's chromium; run by .ci/run, not by npm test.
  */
 import * as assert from 'node:assert/strict';
-import { readFileSync, readdirSync } from 'node:fs';
+import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
@@ -654,6 +654,33 @@ inspector('a node killed from the page: hints rise, and drain when it is back', 
     (await statusNow()).nodes.map(({ hints }) => hints),
     [0, 0, 0],
   );
+});
+
+inspector('a node is wiped only after a question', async () => {
+  const marker = join(ready.data, 'n3', 'marker');
+  writeFileSync(marker, '');
+  await view('faults');
+  const row = page.locator('[data-process=n3]');
+  const wipe = async (reply) => {
+    const asked = page.waitForEvent('dialog').then(async (dialog) => {
+      assert.match(dialog.message(), /^Erase all data of n3/);
+      await dialog[reply]();
+    });
+    await Promise.all([asked, row.getByRole('button', { name: 'wipe' }).click()]);
+  };
+  await wipe('dismiss');
+  // Faults are applied in order, so a wipe would have come before these.
+  await row.getByRole('button', { name: 'pause' }).click();
+  await row.getByRole('button', { name: 'resume' }).click();
+  assert.ok(existsSync(marker));
+  await wipe('accept');
+  await eventually('it is wiped', () => !existsSync(marker));
+  await ready.untilProcess('n3', 'running');
+  await using wiped = connect(ready.nodes[2]!.url);
+  await eventually('it is rebuilt', async () => {
+    const { nodes, incomplete } = await wiped.status();
+    return incomplete === 0 && nodes.filter(({ state }) => state === 'serving').length === 3;
+  });
 });
 
 inspector('a cluster that accepts no writes is red on every view', async () => {

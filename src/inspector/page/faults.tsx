@@ -103,6 +103,10 @@ const NodeRow = ({ id }: { readonly id: string }) => {
   const faults = faultsOf(id);
   const process = (type: 'kill' | 'pause' | 'resume' | 'restart' | 'wipe') => () =>
     void run(serving(), { type, node: id });
+  const wipe = (): void => {
+    if (confirm(`Erase all data of ${id}? Whatever no other node holds is lost.`))
+      process('wipe')();
+  };
   const external = state === 'external';
   const byHand = external
     ? 'coterie cluster did not start this node, so stop it from its own terminal'
@@ -159,7 +163,7 @@ const NodeRow = ({ id }: { readonly id: string }) => {
             class="danger"
             disabled={own || external || state === undefined}
             title={notHere ?? 'kill it, empty its disk, start it'}
-            onClick={process('wipe')}
+            onClick={wipe}
           >
             wipe
           </button>
