@@ -8,6 +8,7 @@ import type { Clock } from '../ports/clock.ts';
 import type { Links } from '../ports/links.ts';
 import type { CommitResult, Storage } from '../ports/storage.ts';
 import type { Fault, FaultsView, ProcessFault, ProcessHost, SiteFault } from './data/records.ts';
+import { isCutBySite } from './data/site-figures.ts';
 import { pipedLinks } from './peer-pipes.ts';
 
 const DELAY_MS_MAX = 5000;
@@ -145,8 +146,7 @@ export class Faults {
     if (this.#cutTo.has(peer)) return true;
     const cutSites = this.#host?.cutSites?.() ?? [];
     if (cutSites.length === 0) return false;
-    const [ours, theirs] = [this.#sites.siteOf(this.#self), this.#sites.siteOf(peer)];
-    return ours !== theirs && cutSites.some((site) => site === ours || site === theirs);
+    return isCutBySite(cutSites, this.#sites.siteOf(this.#self), this.#sites.siteOf(peer));
   }
 
   /** The parent keeps the cut for all nodes, so that it can be healed from either side. */

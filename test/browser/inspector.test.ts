@@ -631,6 +631,25 @@ inspector('a slowed disk, a skewed clock and a cut link show, and heal', async (
   }
 });
 
+inspector('the selects show faults of any size that the command has set', async () => {
+  await view('faults');
+  const chosen = (label) => page.getByLabel(label).locator('option:checked');
+  await using n2 = connect(ready.nodes[1]!.url);
+  await n2.admin('fault.apply', { fault: { type: 'slow-disk', delayMs: 35 } });
+  await n2.admin('fault.apply', { fault: { type: 'skew', skewMs: -2000 } });
+  for (const [label, text] of [
+    ['disk of n2', '35 ms'],
+    ['clock of n2', '2 s behind'],
+  ]) {
+    await chosen(label).filter({ hasText: text }).waitFor({ state: 'attached' });
+    await page.getByLabel(label).selectOption('0');
+  }
+  await eventually('both are cleared', async () => {
+    const { diskDelayMs, skewMs } = await ready.faultsAt(1);
+    return diskDelayMs === 0 && skewMs === 0;
+  });
+});
+
 inspector('a node killed from the page: hints rise, and drain when it is back', async () => {
   await view('faults');
   const row = page.locator('[data-process=n3]');

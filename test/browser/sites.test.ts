@@ -96,7 +96,17 @@ sites('a site is cut off and healed, and then has what it missed', async () => {
   const [eu, , us] = cluster.nodes.map(({ url }) => url);
   assert.equal((await cli(['put', 'missed', 'v'], eu)).code, 0);
   assert.equal((await cli(['get', 'missed'], us)).code, 1);
+  await view('faults');
+  await page.waitForSelector('[data-link-of="n1 n3"].cut');
+  const cut = page.locator('[data-link-of].cut');
+  assert.deepEqual(await cut.evaluateAll((all) => all.map(({ dataset }) => dataset.linkOf)), [
+    'n1 n3',
+    'n1 n4',
+    'n2 n3',
+    'n2 n4',
+  ]);
   await row.getByRole('button', { name: 'heal' }).click();
+  await cut.first().waitFor({ state: 'detached' });
   await page.waitForSelector('[data-pair="eu us"][data-state=known]');
   await eventually('it has crossed', async () => (await cli(['get', 'missed'], us)).code === 0);
   for (const { state, sentBytes } of await replication())

@@ -33,6 +33,13 @@ const FAR_BEHIND_MS = 300_000;
 
 export const isFarBehind = ({ behindMs = 0 }: SitePair): boolean => behindMs > FAR_BEHIND_MS;
 
+/** Whether the link between nodes of the sites `a` and `b` is cut because a site is cut off. */
+export const isCutBySite = (
+  cutSites: readonly string[],
+  a: string | undefined,
+  b: string | undefined,
+): boolean => a !== b && cutSites.some((site) => site === a || site === b);
+
 export const siteNotes = (
   status: Status,
   { sites, replication }: AllSiteFigures,

@@ -1,5 +1,6 @@
 /** Buttons that break links, disks, clocks and processes of a local cluster. */
 import { signal } from '@preact/signals';
+import { isCutBySite } from '../data/site-figures.ts';
 import type { Fault, FaultsView, Operation } from '../data/records.ts';
 import { Empty, NodeName, Panel } from './bits.tsx';
 import { breakIt, nextId, operate, processOf, serving, trouble } from './hands.ts';
@@ -10,13 +11,7 @@ import { isSilent, memberIds, nodes, recording, stories, tick, welcome } from '.
 import { SceneList } from './tour.tsx';
 
 const DELAYS = [0, 20, 100, 500] as const;
-const SKEWS = [
-  [0, 'correct'],
-  [60_000, '1 min ahead'],
-  [-60_000, '1 min behind'],
-  [3_600_000, '1 h ahead'],
-  [-3_600_000, '1 h behind'],
-] as const;
+const SKEWS = [0, 60_000, -60_000, 3_600_000, -3_600_000] as const;
 
 /** A request of the form. It is pending until it has an answer, or the reason why it has none. */
 type Sent = {
@@ -170,46 +165,78 @@ const NodeRow = ({ id }: { readonly id: string }) => {
         </span>
       </td>
       <td>
-        <select
-          aria-label={`disk of ${id}`}
-          disabled={faults === undefined || dead}
-          value={String(faults?.diskDelayMs ?? 0)}
-          onChange={({ currentTarget }) =>
-            void run(id, { type: 'slow-disk', delayMs: Number(currentTarget.value) })
-          }
-        >
-          {DELAYS.map((delayMs) => (
-            <option value={String(delayMs)}>{delayMs === 0 ? 'none' : `${delayMs} ms`}</option>
-          ))}
-        </select>
+        <Amount
+          label={`disk of ${id}`}
+          ms={dead ? undefined : faults?.diskDelayMs}
+          choices={DELAYS}
+          textOf={delayText}
+          choose={(delayMs) => void run(id, { type: 'slow-disk', delayMs })}
+        />
       </td>
       <td>
-        <select
-          aria-label={`clock of ${id}`}
-          disabled={faults === undefined || dead}
-          value={String(faults?.skewMs ?? 0)}
-          onChange={({ currentTarget }) =>
-            void run(id, { type: 'skew', skewMs: Number(currentTarget.value) })
-          }
-        >
-          {SKEWS.map(([skewMs, label]) => (
-            <option value={String(skewMs)}>{label}</option>
-          ))}
-        </select>
+        <Amount
+          label={`clock of ${id}`}
+          ms={dead ? undefined : faults?.skewMs}
+          choices={SKEWS}
+          textOf={skewText}
+          choose={(skewMs) => void run(id, { type: 'skew', skewMs })}
+        />
       </td>
     </tr>
   );
 };
 
+/** The size of a fault. `coterie fault` may have set one that is none of the `choices`. */
+const Amount = (props: {
+  readonly label: string;
+  /** Undefined if the node takes no faults. */
+  readonly ms: number | undefined;
+  readonly choices: readonly number[];
+  readonly textOf: (ms: number) => string;
+  readonly choose: (ms: number) => void;
+}) => (
+  <select
+    aria-label={props.label}
+    disabled={props.ms === undefined}
+    value={String(props.ms ?? 0)}
+    onChange={({ currentTarget }) => props.choose(Number(currentTarget.value))}
+  >
+    {[...new Set([...props.choices, props.ms ?? 0])].map((ms) => (
+      <option key={ms} value={String(ms)}>
+        {props.textOf(ms)}
+      </option>
+    ))}
+  </select>
+);
+
+const UNITS = [
+  ['h', 3_600_000],
+  ['min', 60_000],
+  ['s', 1000],
+] as const;
+
+/** In the largest unit that needs no rounding. */
+const exactText = (ms: number): string => {
+  const [unit, size] = UNITS.find(([, each]) => ms % each === 0) ?? ['ms', 1];
+  return `${ms / size} ${unit}`;
+};
+
+const delayText = (ms: number): string => (ms === 0 ? 'none' : exactText(ms));
+
+const skewText = (ms: number): string =>
+  ms === 0 ? 'correct' : `${exactText(Math.abs(ms))} ${ms > 0 ? 'ahead' : 'behind'}`;
+
 /** A cut is made at one end and works both ways. */
 const Links = ({ ids }: { readonly ids: readonly string[] }) => {
   const pairs = ids.flatMap((a, i) => ids.slice(i + 1).map((b) => [a, b] as const));
   if (pairs.length === 0) return <Empty title="One node has no links" />;
+  const cutSites = faultsOf(serving())?.cutSites ?? [];
   return (
     <ul class="links">
       {pairs.map(([a, b]) => {
         const cutAt = [a, b].filter((id) => faultsOf(id)?.cutTo.includes(id === a ? b : a));
         const cut = cutAt.length > 0;
+        const isBySite = isCutBySite(cutSites, siteOf(a), siteOf(b));
         const toggle = (): void => {
           // At the node that serves this page if possible, so that the page can heal it.
           const at = cut ? cutAt : [b === serving() ? b : a];
@@ -220,16 +247,20 @@ const Links = ({ ids }: { readonly ids: readonly string[] }) => {
         return (
           <li
             data-link-of={`${a} ${b}`}
-            class={cut ? 'cut' : isSilent(a) || isSilent(b) ? 'muted' : ''}
+            class={cut || isBySite ? 'cut' : isSilent(a) || isSilent(b) ? 'muted' : ''}
           >
             <NodeName id={a} />
             <span class="wire" aria-hidden="true">
-              {cut ? '──✕──' : '─────'}
+              {cut || isBySite ? '──✕──' : '─────'}
             </span>
             <NodeName id={b} />
-            <button aria-pressed={cut} onClick={toggle}>
-              {cut ? 'heal' : 'cut'}
-            </button>
+            {isBySite ? (
+              <small class="muted">site cut off</small>
+            ) : (
+              <button aria-pressed={cut} onClick={toggle}>
+                {cut ? 'heal' : 'cut'}
+              </button>
+            )}
           </li>
         );
       })}
