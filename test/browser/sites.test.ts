@@ -62,6 +62,27 @@ sites('the ring of each site is drawn, with the figures of both directions', asy
   assert.equal(await page.locator('td.mono.disputed').count(), 0);
 });
 
+sites("the page's own feed does not count as replication, and a normal lag is named", async () => {
+  await using watcher = await browser.newPage();
+  let fedBytes = 0;
+  const sent = [];
+  watcher.on('websocket', (socket) =>
+    socket.on('framereceived', ({ payload }) => {
+      const { node, tell } = JSON.parse(String(payload));
+      if (node !== 'n3' || tell?.type !== 'gauges') return;
+      sent.push(tell.gauges.status.siteLinks[0].sentBytes);
+      fedBytes += payload.length;
+    }),
+  );
+  await watcher.goto(cluster.nodes[0]!.inspector);
+  // Some reports coincide with a comparison of the sites, but the feed would be in all of them.
+  await eventually(
+    () => `${sent.join()} beside ${fedBytes} bytes for the page`,
+    () => sent.length > 3 && sent.at(-1) - sent.at(-2) < fedBytes / sent.length / 4,
+  );
+  assert.match(await page.locator('[data-panel=sites]').innerText(), /up to 15 s is normal/);
+});
+
 sites('a put shows its relay, and how that is passed on', async () => {
   await put('relayed', 'site');
   for (const text of ['relay', 'pass on']) await step(text).and(page.locator('.known')).waitFor();

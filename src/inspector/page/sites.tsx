@@ -98,6 +98,10 @@ export const Sites = () => {
           </tbody>
         </table>
       </div>
+      <p class="muted pad">
+        A lag of up to 15 s is normal, and more for large sites. Writes replicate at once, but only
+        a periodic comparison proves it.
+      </p>
     </Panel>
   );
 };

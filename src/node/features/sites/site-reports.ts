@@ -36,7 +36,7 @@ export const siteLinkMetrics = (
   ),
   counter(
     'coterie_site_sent_bytes_total',
-    'Bytes that this node has sent to another site.',
+    'Bytes that this node has sent to another site, without those for inspector pages.',
     links.map(({ site, sentBytes }) => ({ labels: { from: own, to: site }, value: sentBytes })),
   ),
 ];
