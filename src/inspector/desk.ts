@@ -212,8 +212,7 @@ export class Desk {
     if (known !== undefined) Object.assign(known, { expiresAtMs, sampleEvery, recordsLeft });
     else {
       if (this.#viewers.size >= VIEWERS_MAX) return;
-      const many = Math.min(BACKLOG_MAX, recordsLeft);
-      const records = many === 0 ? [] : recorder.backlog().slice(-many);
+      const records = [...recorder.backlog(Math.min(BACKLOG_MAX, recordsLeft))];
       this.#viewers.set(name, {
         tell,
         expiresAtMs,

@@ -852,6 +852,33 @@ inspector(
   },
 );
 
+inspector('log events outlast a reload after many other records, and a recording', async () => {
+  await using n1 = connect(ready.nodes[0]!.url);
+  const sinceMs = Date.now();
+  await n1.admin('fault.apply', { fault: { type: 'kill', node: 'n3' } });
+  await page.waitForSelector('[data-chip=n3] .health.down');
+  await n1.admin('fault.apply', { fault: { type: 'restart', node: 'n3' } });
+  await page.waitForSelector('[data-chip=n3]:not(.silent)');
+  for (let i = 0; i < 200; i++) await n1.put(`crowding:${i}`, 'x');
+  const isDown = ({ node, what, atMs }) => node === 'n1' && what === 'peer.down' && atMs > sinceMs;
+  await page.reload();
+  await view('log');
+  await says(panel('log').locator('tr'), /n1.*peer\.down/);
+  assert.ok((await savedLog()).some(isDown));
+
+  const empty = { format: 'coterie recording 1', title: '', nodes: [], records: [], stories: [] };
+  const buffer = Buffer.from(JSON.stringify(empty));
+  const file = { name: 'empty.json', mimeType: 'application/json', buffer };
+  await page.locator('input[type=file]').setInputFiles(file);
+  await says(page.locator('.banner'), 'Recording');
+  await n1.put('while:recording', 'x');
+  assert.deepEqual(await savedLog(), []);
+  await page.getByRole('button', { name: 'back to the live cluster' }).click();
+  assert.ok((await savedLog()).some(isDown));
+  await view('requests');
+  await says(page.locator('tr[data-cause]'), 'while:recording');
+});
+
 for (const scene of [0, 1, 2, 3, 4]) {
   inspector(`scene ${scene + 1} of the tour plays to its end`, async () => {
     await page.keyboard.press('t');

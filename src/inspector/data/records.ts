@@ -41,6 +41,10 @@ export type InspectionRecord = {
   readonly facts?: Facts;
 };
 
+/** Whether a node logs it at its default level. */
+export const isLogEvent = ({ type, state }: InspectionRecord): boolean =>
+  type === 'log' && state !== 'debug';
+
 /** A request worth a look, without its details: those are replayed when somebody asks. */
 export type StorySummary = {
   readonly cause: string;

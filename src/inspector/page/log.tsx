@@ -1,6 +1,8 @@
 /** Everything that happened, to filter, pause and export. */
 import { signal } from '@preact/signals';
 import { idleTicksOf } from '../data/idle-ticks.ts';
+import type { LogRow as Row } from '../data/record-history.ts';
+import { isLogEvent } from '../data/records.ts';
 import type { InspectionRecord, Recording } from '../data/records.ts';
 import {
   ClockTime,
@@ -20,16 +22,7 @@ import { exportOf } from '../data/story-rows.ts';
 import { inPlainWords } from '../data/words.ts';
 import { perfettoOf } from './perfetto.ts';
 import { openStory } from './story.tsx';
-import {
-  droppedTotal,
-  frozen,
-  happened,
-  isLogEvent,
-  memberIds,
-  records,
-  stories,
-  tick,
-} from './store.ts';
+import { droppedTotal, frozen, happened, memberIds, records, stories, tick } from './store.ts';
 
 const ROWS_MAX = 300;
 /** The types of records, and what the page calls them. */
@@ -43,7 +36,6 @@ const KINDS: Readonly<Record<InspectionRecord['type'], string>> = {
   born: 'started',
   ended: 'ended',
 };
-type Row = (typeof records)[number];
 
 const SCOPES = ['log events', 'actors and requests'] as const;
 

@@ -1,21 +1,21 @@
 /** What the page knows: nodes, records and stories, kept from the feed or from a recording. */
 import { computed, signal } from '@preact/signals';
 import { hexOf } from '../../core/base/ids.ts';
-import { withoutPastIdleTicks } from '../data/idle-ticks.ts';
 import { measuresOf } from '../data/measures.ts';
 import type { Measures } from '../data/measures.ts';
 import type {
   Ask,
   FeedMessage,
   Gauges,
-  InspectionRecord,
   PageMessage,
   Recording,
   RingPicture,
   Tell,
   Verdict,
 } from '../data/records.ts';
-import { forgetOldest, isNews, takeRecord, takeStory } from '../data/story-rows.ts';
+import { RecordHistory } from '../data/record-history.ts';
+import type { LogRow } from '../data/record-history.ts';
+import { forgetOldest, takeStory } from '../data/story-rows.ts';
 import type { StoryRow } from '../data/story-rows.ts';
 
 export type NodeSeen = {
@@ -37,11 +37,6 @@ export type Link = 'connecting' | 'connected' | 'lost';
 /** Gauges come twice a second, and live plots show two minutes. */
 const HISTORY_MAX = 250;
 const HISTORY_MS = 125_000;
-const RECORDS_MAX = 20_000;
-/** So many log events are kept beyond that, since a few busy seconds would push them all out. */
-const OLD_LOG_EVENTS_MAX = 300;
-/** The page shows so many records of one long-lived actor. */
-export const ACTOR_RECORDS_SHOWN = 100;
 /** A message not heard after this long never will be. */
 const ARRIVED_MS = 1000;
 /** A node not heard for this long is shown as silent. */
@@ -66,23 +61,17 @@ export const now = signal(Date.now());
 export const playhead = signal(Infinity);
 export const droppedTotal = signal(0);
 
-type Dropped = { readonly dropped: number; readonly node: string; readonly atMs: number };
-
-/** Sorted by time, since each node sends its last tenth of a second at once. */
-export const records: (InspectionRecord | Dropped)[] = [];
-/** By `node actor`. They are kept apart from `records`, where requests would push them out. */
-export const actorRecords = new Map<string, InspectionRecord[]>();
-export const stories = new Map<string, StoryRow>();
+/** It goes on collecting while a recording is open. */
+const live = new RecordHistory();
+/** What the views show: `live`, or the open recording. */
+let shown = live;
+export let { records, actorRecords, stories } = shown;
 /** The rows of the log as they were when somebody paused it. */
-export const frozen = signal<readonly (typeof records)[number][] | undefined>(undefined);
+export const frozen = signal<readonly LogRow[] | undefined>(undefined);
 /** The requests of the list as they were when somebody paused it. */
 export const frozenStories = signal<readonly StoryRow[] | undefined>(undefined);
 /** The open request. */
 export const selectedCause = signal<string | undefined>(undefined);
-/** The latest record of each node. */
-const lastTold = new Map<string, InspectionRecord>();
-/** For each node, the time since which none of its records is missing. */
-const completeSinceMs = new Map<string, number>();
 
 let knownIds: readonly string[] = [];
 
@@ -203,12 +192,9 @@ const watch = (every: number): void => {
   send({ type: 'watch', sampleEvery: every });
 };
 
-const forgetEverything = (): void => {
-  records.length = 0;
-  stories.clear();
-  actorRecords.clear();
-  lastTold.clear();
-  completeSinceMs.clear();
+const switchTo = (history: RecordHistory): void => {
+  shown = history;
+  ({ records, actorRecords, stories } = shown);
   frozen.value = undefined;
   frozenStories.value = undefined;
   selectedCause.value = undefined;
@@ -216,27 +202,27 @@ const forgetEverything = (): void => {
 };
 
 export const openRecording = (opened: Recording): void => {
-  forgetEverything();
-  recording.value = opened;
+  const history = new RecordHistory();
   const sorted = [...opened.records].sort((a, b) => a.atMs - b.atMs);
-  for (const record of sorted) take(record);
-  for (const story of opened.stories) takeStory(stories, story);
+  for (const record of sorted) history.take(record);
+  for (const story of opened.stories) takeStory(history.stories, story);
+  switchTo(history);
+  recording.value = opened;
   playhead.value = opened.broken?.atMs ?? sorted.at(-1)?.atMs ?? 0;
-  tick.value += 1;
 };
 
 export const closeRecording = (): void => {
   recording.value = undefined;
   playhead.value = Infinity;
-  forgetEverything();
+  switchTo(live);
   if (socket === undefined) connect();
 };
 
 /** What has happened by the playhead, oldest first; everything on a live cluster. */
-export const happened = (): readonly (typeof records)[number][] => {
+export const happened = (): readonly LogRow[] => {
   const end = playhead.value;
   // A click can draw the log between the arrival of records and the next tick.
-  if (changed) records.sort((a, b) => a.atMs - b.atMs);
+  if (changed) live.sort();
   if (end === Infinity) return records;
   let [low, high] = [0, records.length];
   while (low < high) {
@@ -256,7 +242,7 @@ export const tellingSince = (cause: string): readonly string[] => {
   const { records: ofCause = [], startMs = 0 } = stories.get(cause) ?? {};
   const sinceMs = Math.max(...ofCause.map(({ atMs }) => atMs)) + ARRIVED_MS;
   const telling = new Set(records.flatMap(({ atMs, node }) => (atMs > sinceMs ? node : [])));
-  return [...telling].filter((node) => (completeSinceMs.get(node) ?? Infinity) <= startMs);
+  return [...telling].filter((node) => (shown.completeSinceMs.get(node) ?? Infinity) <= startMs);
 };
 
 const send = (message: PageMessage): void => {
@@ -285,33 +271,13 @@ const hear = (message: FeedMessage): void => {
       return waiting.get(tell.id)?.(tell);
     case 'records': {
       send({ type: 'taken', records: tell.records.length });
-      if (recording.value !== undefined) return;
-      for (const record of tell.records) {
-        const isNext = record.seq - 1 === lastTold.get(node)?.seq;
-        if (!isNews(lastTold, record)) continue;
-        if (!isNext) completeSinceMs.delete(node);
-        take(record);
-      }
-      for (const story of tell.stories) takeStory(stories, story);
-      forgetOldest(stories, selectedCause.value);
-      if (tell.dropped > 0) {
-        droppedTotal.value += tell.dropped;
-        records.push({ dropped: tell.dropped, node, atMs: lastTold.get(node)?.atMs ?? Date.now() });
-      }
-      if (records.length > RECORDS_MAX + OLD_LOG_EVENTS_MAX) forgetOldestRecords();
+      live.hear(node, tell);
+      forgetOldest(live.stories, selectedCause.value);
+      droppedTotal.value += tell.dropped;
       changed = true;
       return;
     }
   }
-};
-
-/** What a node logs at its default level. */
-export const isLogEvent = (row: (typeof records)[number]): boolean =>
-  'seq' in row && row.type === 'log' && row.state !== 'debug';
-
-const forgetOldestRecords = (): void => {
-  const oldest = records.splice(0, records.length - RECORDS_MAX);
-  records.unshift(...oldest.filter(isLogEvent).slice(-OLD_LOG_EVENTS_MAX));
 };
 
 /** The cluster of the node that serves this page. */
@@ -350,21 +316,6 @@ const refreshRing = async (node: string): Promise<void> => {
   }
 };
 
-const take = (record: InspectionRecord): void => {
-  records.push(record);
-  takeRecord(stories, record);
-  // Log events are kept for longer than the records around them.
-  if (!isLogEvent(record) && !completeSinceMs.has(record.node)) {
-    completeSinceMs.set(record.node, record.atMs);
-  }
-  if (record.cause !== undefined) return;
-  const name = `${record.node} ${record.actor}`;
-  const kept = actorRecords.get(name) ?? [];
-  kept.push(record);
-  const isFull = kept.length > 3 * ACTOR_RECORDS_SHOWN;
-  actorRecords.set(name, isFull ? withoutPastIdleTicks(kept, ACTOR_RECORDS_SHOWN) : kept);
-};
-
 setInterval(() => {
   now.value = Date.now();
   if (gaugesChanged) {
@@ -373,6 +324,6 @@ setInterval(() => {
   }
   if (!changed) return;
   changed = false;
-  records.sort((a, b) => a.atMs - b.atMs);
-  tick.value += 1;
+  live.sort();
+  if (shown === live) tick.value += 1;
 }, 200);

@@ -26,6 +26,7 @@ import type { PeerMessage, RequestId } from '../../wire/peer-messages.ts';
 import { ActorObserver } from './actor-observer.ts';
 import { Ear } from './ear.ts';
 import { messageFacts, shortFacts } from '../data/facts.ts';
+import { isLogEvent } from '../data/records.ts';
 import type {
   ActorGauge,
   HotKey,
@@ -61,6 +62,9 @@ export const RECORDER_LIMITS: RecorderLimits = {
   slowMs: 100,
   actorRecordsPerSecond: 20,
 };
+
+/** Log events have a backlog of their own, since idle ticks alone fill the ring within minutes. */
+const LOG_EVENTS_MAX = 300;
 
 /** Records follow the wall clock once it is further off than this, ms. */
 const NEAR_MS = 1000;
@@ -106,6 +110,7 @@ export class Recorder implements Watch {
   readonly #limits: RecorderLimits;
   readonly #sinks = new Set<Sink>();
   readonly #records: InspectionRecord[] = [];
+  readonly #logEvents: InspectionRecord[] = [];
   readonly #stories = new Map<string, Story>();
   readonly #latencies = new Map<string, LatencyWindow>();
   readonly #hotKeys = new TopK<Key>(256);
@@ -189,13 +194,13 @@ export class Recorder implements Watch {
     };
   }
 
-  /** The records still in the ring, oldest first. */
-  backlog(): readonly InspectionRecord[] {
-    const { recordsMax } = this.#limits;
-    const from = this.#seq % recordsMax;
-    return this.#seq < recordsMax
-      ? [...this.#records]
-      : [...this.#records.slice(from), ...this.#records.slice(0, from)];
+  /** The latest records, oldest first. Up to half of `count` is reserved for log events. */
+  backlog(count = Infinity): readonly InspectionRecord[] {
+    const from = this.#seq % this.#limits.recordsMax;
+    const ring = [...this.#records.slice(from), ...this.#records.slice(0, from)];
+    const logEvents = lastOf(this.#logEvents, Math.floor(count / 2));
+    const recent = lastOf(ring, count - logEvents.length);
+    return [...logEvents.filter(({ seq }) => seq < (recent[0]?.seq ?? 0)), ...recent];
   }
 
   stories(): readonly StorySummary[] {
@@ -475,9 +480,14 @@ export class Recorder implements Watch {
     const seq = this.#seq++;
     const record = { seq, atMs: this.nowMs(), node: this.#self, actor, ...happening };
     this.#records[seq % this.#limits.recordsMax] = record;
+    if (isLogEvent(record) && this.#logEvents.push(record) > LOG_EVENTS_MAX)
+      this.#logEvents.shift();
     for (const sink of this.#sinks) sink.record(record);
   }
 }
+
+const lastOf = <T>(items: readonly T[], count: number): readonly T[] =>
+  items.slice(Math.max(0, items.length - count));
 
 /** A recorded request for all sites has two coordinators on one node, and one cause. */
 const secondHalfOf = (cause: string): string => `${cause} all-sites`;

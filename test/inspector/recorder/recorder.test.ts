@@ -182,6 +182,19 @@ recorders('hot keys are those of the last minutes, a forwarded put counted once'
   assert.deepEqual(recorder.gauges().hotKeys, []);
 });
 
+recorders('log events outlast other records, within the number that a viewer takes', () => {
+  const { recorder } = setup();
+  const trace = recorder.listening({ log: () => undefined });
+  const whats = (count) => recorder.backlog(count).map(({ what }) => what);
+  for (const event of ['peer.down', 'peer.recovered']) trace.log('warn', event);
+  trace.log('debug', 'noise');
+  assert.deepEqual(whats(100), ['peer.down', 'peer.recovered', 'noise']);
+  for (let i = 0; i < 5000; i++) recorder.tell('handoff', { type: 'event', what: `tick ${i}` });
+  assert.deepEqual(whats(4), ['peer.down', 'peer.recovered', 'tick 4998', 'tick 4999']);
+  assert.deepEqual(whats(2), ['peer.recovered', 'tick 4999']);
+  assert.deepEqual(whats(0), []);
+});
+
 recorders('of gets and puts that take turns both are sampled', () => {
   const { recorder } = setup();
   recorder.sample(10);
