@@ -879,6 +879,25 @@ inspector('log events outlast a reload after many other records, and a recording
   await says(page.locator('tr[data-cause]'), 'while:recording');
 });
 
+inspector('the log keeps its filter in the address, and says what it cuts off', async () => {
+  await viewWholeLog();
+  for (let i = 0; i < 210; i++) await client.put(`filtered:${i}`, 'x');
+  await view('requests');
+  await says(panel('requests').locator('.note'), 'Only the newest 200');
+  await view('log');
+  await says(panel('log').locator('.note'), 'Only the newest 300');
+  await says(panel('log').locator('header'), 'save all records, unfiltered');
+  await page.getByRole('button', { name: 'sent', exact: true }).click();
+  await page.getByLabel('filter the log').pressSequentially('key filtered:209');
+  await page.reload();
+  assert.equal(await page.getByLabel('filter the log').inputValue(), 'key filtered:209');
+  await page.getByRole('button', { name: 'sent', exact: true, pressed: false }).waitFor();
+  await says(panel('log').locator('tr'), 'filtered:209');
+  assert.equal(await panel('log').locator('.note').count(), 0);
+  await page.goBack();
+  await page.waitForSelector('main[data-view=requests]');
+});
+
 for (const scene of [0, 1, 2, 3, 4]) {
   inspector(`scene ${scene + 1} of the tour plays to its end`, async () => {
     await page.keyboard.press('t');

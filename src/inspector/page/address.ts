@@ -1,12 +1,13 @@
 /**
  * The address says what is shown, so that links, reloads and the back button work:
  * `#ring?key=cart:alice`, `#requests?request=n2.349`, `#data?group=room:7&sort=alice`,
- * `#actors?node=n1&actor=handoff`.
+ * `#actors?node=n1&actor=handoff`, `#log?filter=peer.down`.
  */
 import { batch, effect } from '@preact/signals';
 import { openActor } from './actors.tsx';
 import { partsOfPlace, place } from './data-store.ts';
 import { lookUp, looked } from './key.tsx';
+import { filterLog, partsOfLogFilter } from './log.tsx';
 import { selectedCause } from './store.ts';
 import { selectStory } from './story.tsx';
 import { VIEWS, show, view } from './views.ts';
@@ -16,6 +17,7 @@ const addressed = (): string => {
     ring: { ...looked.value },
     data: partsOfPlace(),
     actors: { ...openActor.value },
+    log: partsOfLogFilter(),
     requests: selectedCause.value === undefined ? {} : { request: selectedCause.value },
   };
   const parts = new URLSearchParams(open[view.value as keyof typeof open]).toString();
@@ -35,6 +37,7 @@ const follow = (): void => {
       const [node, actor] = [parts.get('node'), parts.get('actor')];
       openActor.value = node === null || actor === null ? undefined : { node, actor };
     }
+    if (next === 'log') filterLog(parts);
     if (next === 'ring') void lookUp(parts.get('key') ?? '', parts.get('hex') ?? undefined);
   });
 };
@@ -45,6 +48,10 @@ export const followAddress = (): void => {
   addEventListener('hashchange', follow);
   effect(() => {
     const next = addressed();
-    if (location.hash !== next) location.hash = next;
+    if (location.hash === next) return;
+    // Otherwise the back button would undo the Log's filter letter by letter.
+    const isFiltering = view.value === 'log' && location.hash.startsWith('#log');
+    if (isFiltering) history.replaceState(undefined, '', next);
+    else location.hash = next;
   });
 };

@@ -133,6 +133,12 @@ export const Steady = <T,>({
 export const Held = ({ held }: { readonly held: Signal<unknown> }) =>
   held.value === undefined ? null : <small class="muted"> paused while you point at it</small>;
 
+/** Ends a list that does not show all its rows. */
+export const CutOff = ({ found, shown }: { readonly found: number; readonly shown: number }) =>
+  found > shown ? (
+    <p class="note">Only the newest {shown} are shown. Use the filter to find older ones.</p>
+  ) : null;
+
 /** 0.42 ms, 17 ms, 3.2 s, 4 min. */
 export const duration = (ms: number | undefined): string => {
   if (ms === undefined || !Number.isFinite(ms)) return '–';

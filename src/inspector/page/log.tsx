@@ -6,6 +6,7 @@ import { isLogEvent } from '../data/records.ts';
 import type { InspectionRecord, Recording } from '../data/records.ts';
 import {
   ClockTime,
+  CutOff,
   Empty,
   Held,
   NodeName,
@@ -45,6 +46,21 @@ const held = signal<readonly Row[] | undefined>(undefined);
 const hidden = signal<ReadonlySet<string>>(new Set());
 const showsIdleTicks = signal(false);
 
+/** The filter as parts of the page's address, without those that have their defaults. */
+export const partsOfLogFilter = (): Record<string, string> => ({
+  ...(text.value !== '' && { filter: text.value }),
+  ...(scope.value !== 'log events' && { scope: 'all' }),
+  ...(hidden.value.size > 0 && { hide: [...hidden.value].join(' ') }),
+  ...(showsIdleTicks.value && { idle: 'shown' }),
+});
+
+export const filterLog = (parts: URLSearchParams): void => {
+  text.value = parts.get('filter') ?? '';
+  scope.value = parts.get('scope') === 'all' ? 'actors and requests' : 'log events';
+  hidden.value = new Set(parts.get('hide')?.split(' '));
+  showsIdleTicks.value = parts.get('idle') === 'shown';
+};
+
 export const Log = () => {
   void tick.value;
   const all = frozen.value ?? held.value ?? happened();
@@ -72,6 +88,7 @@ export const Log = () => {
             onInput={(event) => (text.value = event.currentTarget.value)}
           />
           <Pause frozen={frozen} rows={happened} />
+          <span class="muted">save all records, unfiltered:</span>
           <button
             title="a recording for this page; requests that were not sampled have only their outcome"
             onClick={() => save('coterie-log.json', exported(all))}
@@ -113,7 +130,7 @@ export const Log = () => {
         <Steady held={held} rows={happened}>
           <table class="rows log">
             <tbody>
-              {rows.map((row) =>
+              {rows.slice(0, ROWS_MAX).map((row) =>
                 isRecord(row) ? (
                   <tr
                     key={`${row.node} ${row.seq}`}
@@ -147,6 +164,7 @@ export const Log = () => {
               )}
             </tbody>
           </table>
+          <CutOff found={rows.length} shown={ROWS_MAX} />
         </Steady>
       )}
     </Panel>
@@ -200,12 +218,13 @@ const WhenAndWhere = ({ row }: { readonly row: Row }) => (
 
 const isRecord = (row: Row): row is InspectionRecord => 'seq' in row;
 
+/** Returns one row more than is shown, to tell whether there are more. */
 const newest = (all: readonly Row[]): readonly Row[] => {
   const rows: Row[] = [];
   const wanted = text.value.toLowerCase();
   const isOfAll = scope.value !== 'log events';
   const idle = idleTicksOf(isOfAll && !showsIdleTicks.value ? all.filter(isRecord) : []);
-  for (let i = all.length - 1; i >= 0 && rows.length < ROWS_MAX; i--) {
+  for (let i = all.length - 1; i >= 0 && rows.length <= ROWS_MAX; i--) {
     const row = all[i]!;
     if (!isRecord(row)) {
       // Dropped records match no filter.

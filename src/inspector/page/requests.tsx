@@ -6,6 +6,7 @@ import { nested } from '../data/story-rows.ts';
 import type { StoryRow } from '../data/story-rows.ts';
 import {
   ClockTime,
+  CutOff,
   Empty,
   Held,
   NodeName,
@@ -49,8 +50,7 @@ export const Requests = () => {
     .sort((a, b) => b.startMs - a.startMs);
   const rows = nested(known)
     .map((request) => request.map(rowView))
-    .filter((request) => request.some(matches))
-    .slice(0, ROWS_MAX);
+    .filter((request) => request.some(matches));
   const cause = selectedCause.value;
   const selected = cause === undefined ? undefined : stories.get(cause);
   return (
@@ -190,7 +190,7 @@ const RequestTable = ({ rows }: { readonly rows: readonly (readonly RowView[])[]
         </tr>
       </thead>
       <tbody>
-        {rows.flatMap((request) =>
+        {rows.slice(0, ROWS_MAX).flatMap((request) =>
           request.map((row, at) => (
             <tr
               key={request[0]!.cause + row.cause}
@@ -224,5 +224,6 @@ const RequestTable = ({ rows }: { readonly rows: readonly (readonly RowView[])[]
         )}
       </tbody>
     </table>
+    <CutOff found={rows.length} shown={ROWS_MAX} />
   </Steady>
 );
