@@ -100,6 +100,13 @@ const statusNow = async (): Promise<Status> => (await client.status()) as unknow
 const says = (place: Locator, text: string | RegExp): Promise<void> =>
   place.filter({ hasText: text }).first().waitFor();
 
+/** Checks that a window of 1280 × 800 shows all of `place` without scrolling. */
+const assertInSight = async (place: Locator): Promise<void> => {
+  await page.evaluate('scrollTo(0, 0)');
+  const { y, height } = (await place.boundingBox())!;
+  assert.ok(y + height <= 800, `it ends ${y + height} px down`);
+};
+
 /** Presses a button of the Log, and returns the path of the download. */
 const saved = async (name: string): Promise<string> => {
   const [download] = await Promise.all([
@@ -262,6 +269,7 @@ inspector('Health shows the cache of each node', async () => {
   await view('health');
   for (const { id } of ready.nodes)
     await says(panel('eviction').locator('tr'), RegExp(`^${id}[\\d.]+ [KM]iB1.00 GiB0%00$`));
+  await assertInSight(panel('eviction'));
 });
 
 inspector('Health shows what the nodes measured before the page was opened', async () => {
@@ -661,6 +669,11 @@ inspector('a node killed from the page: hints rise, and drain when it is back', 
   for (let i = 0; i < 24; i++) await client.put(`hinted:${i}`, 'x');
   const kept = page.locator('[data-hints]:not([data-hints="0"])');
   await kept.first().waitFor();
+  await assertInSight(page.locator('.moves'));
+  for (const name of ['requests', 'actors', 'log', 'data', 'faults']) {
+    await view(name);
+    await says(page.locator(`[data-view=${name}] .verdict.note:not(.failed)`), '2 of 3 up');
+  }
   await view('health');
   const debts = page.locator('[data-debts]', { hasText: /n3: \d+/ });
   await debts.first().waitFor();

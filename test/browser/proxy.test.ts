@@ -1,8 +1,11 @@
 /** The inspector behind a reverse proxy that serves the admin port under `/ops/`. */
 import * as assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import { connect } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { WebSocketServer } from 'ws';
 import { launchChromium } from '../../bench/support/chromium.ts';
@@ -72,6 +75,26 @@ proxied('the cookie of a token and its redirect stay under the path', async () =
     const reply = await page.goto(`${url}?token=s3cret`);
     const [{ path }] = await page.context().cookies();
     assert.deepEqual([reply.status(), page.url(), path], [200, url, '/ops']);
+  }
+});
+
+proxied('the command that the page suggests makes a token that it accepts', async () => {
+  const cwd = mkdtempSync(join(tmpdir(), 'coterie-hint-'));
+  try {
+    const tokensFile = join(cwd, 'tokens.json');
+    writeFileSync(tokensFile, '{"tokens":[]}');
+    await using guarded = await startNode({ admin: `${host}:0`, security: { tokensFile } });
+    await using page = await browser.newPage();
+    await page.goto(await startProxy(new URL(guarded.inspectorUrl).port));
+    const hint = await page.locator('[data-panel=hot] code').innerText();
+    const command = launch(hint.split(' ').slice(1), { cwd, stdout: 'pipe' });
+    await page.getByLabel("an admin's token").fill(await command.printed());
+    await command.exited;
+    guarded.reload();
+    await page.keyboard.press('Enter');
+    await page.getByText('No recent requests').waitFor();
+  } finally {
+    rmSync(cwd, { recursive: true, force: true });
   }
 });
 

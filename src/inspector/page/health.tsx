@@ -20,8 +20,8 @@ export const HealthView = () => {
   const telling = seen.filter(({ id }) => !isSilent(id));
   return (
     <div class="health-view">
-      <Plots titles={Object.keys(seen[0]!.history[0]!.measures)} />
       <Caches statuses={telling.map(({ gauges }) => gauges.status)} />
+      <Plots titles={Object.keys(seen[0]!.history[0]!.measures)} />
       <Panel name="latencies" title="Latencies of the last 5–10 s, measured at the coordinator">
         <div class="scroll tall" tabIndex={0}>
           <table class="rows">

@@ -62,8 +62,8 @@ export const Ring = () => {
           </>
         }
       >
-        <RingDrawing picture={picture} />
         <Moves picture={picture} />
+        <RingDrawing picture={picture} />
         <Legend picture={picture} />
       </Panel>
       <div class="column">

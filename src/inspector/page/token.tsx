@@ -32,6 +32,8 @@ export const TokenForm = () =>
 
 export const KeysHidden = () => (
   <Empty title="Keys and values need an admin's token">
-    Enter one at the top of the page. <code>coterie token add --role admin</code> makes one.
+    Enter one at the top of the page. To make one, run{' '}
+    <code>coterie token add --file tokens.json --name me --role admin</code> on the node's tokens
+    file, and send the node SIGHUP.
   </Empty>
 );

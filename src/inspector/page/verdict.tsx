@@ -9,7 +9,7 @@ export const Verdict = () => {
   const { headline, findings, acceptsWrites } = verdict.value;
   const isOutage = acceptsWrites === false;
   const isOverview = view.value === 'ring' || view.value === 'health';
-  if (!isOutage && !isOverview) return null;
+  if (!isOutage && findings.length === 0 && !isOverview) return null;
   const severity = isOutage ? 'note failed' : findings.length === 0 ? 'ok' : 'note';
   return (
     <section class={`verdict scroll ${severity}`} tabIndex={0}>
