@@ -4,6 +4,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { launchChromium } from '../../bench/support/chromium.ts';
+import { holderOfDataDirectory } from '../../src/adapters/data-lock.ts';
 import { eventually } from '../eventually.ts';
 import { startLocalCluster } from '../live/by-hand.ts';
 import { DEADLINE_MS } from '../live/lone-node.ts';
@@ -64,6 +65,11 @@ tour('a node that joined for a scene leaves with it', async () => {
   await begin(5);
   await button('end the tour').click();
   await page.waitForSelector('[data-chip=n4]', { state: 'detached' });
+  await eventually(
+    'its process has ended',
+    () => holderOfDataDirectory(join(cluster.data, 'n4')) === undefined,
+  );
+  await cluster.untilProcess('n4', 'left');
 });
 
 tour('a killed node is started when its scene is left', async () => {

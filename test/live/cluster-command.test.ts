@@ -6,6 +6,7 @@ import { createServer } from 'node:net';
 import type { Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { holderOfDataDirectory } from '../../src/adapters/data-lock.ts';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { eventually } from '../eventually.ts';
 import { MAIN, launch } from '../launch.ts';
@@ -163,6 +164,40 @@ command('it starts again where a founder has left and a newcomer was never let i
         await gone;
       }
     }
+  } finally {
+    rmSync(data, { recursive: true, force: true });
+  }
+});
+
+command('a node that has left ends, and neither a fault nor the next run starts it', async () => {
+  const data = mkdtempSync(join(tmpdir(), 'coterie-left-'));
+  const args = ['cluster', '--data', data, '--nodes', '1', '--port', '0', '--allow-faults'];
+  const withCluster = async (task) => {
+    const cluster = launch([...args, '--json'], { stdout: 'pipe' });
+    try {
+      await task(JSON.parse(await cluster.printed()).nodes);
+    } finally {
+      assert.equal(await cluster.end(), 0);
+    }
+  };
+  const isRunning = () => holderOfDataDirectory(join(data, 'n1')) !== undefined;
+  try {
+    await withCluster(async ([{ url }]) => {
+      await using client = connect(url);
+      await client.put('kept', 'v');
+      await client.admin('fault.apply', { fault: { type: 'add', node: 'n2' } });
+      await eventually(
+        'n2 joins',
+        async () => (await cli(['node', 'join', 'n2', '--yes'], url)).code === 0,
+      );
+      assert.equal((await cli(['node', 'leave', 'n1', '--yes'], url)).code, 0);
+      await eventually('n1 ends', () => !isRunning());
+    });
+    await withCluster(async ([{ id, url }]) => {
+      assert.deepEqual([id, isRunning()], ['n2', false]);
+      assert.match((await cli(['fault', 'restart', 'n1'], url)).stderr, /n1 has left the cluster/);
+      assert.equal((await cli(['get', 'kept'], url)).stdout, 'v\n');
+    });
   } finally {
     rmSync(data, { recursive: true, force: true });
   }

@@ -166,9 +166,8 @@ const runCluster = async (given: ClusterFlags): Promise<void> => {
 };
 
 /**
- * Resolves with the members when all of them serve, or when the cluster is told to end. Only
- * founders are asked, even those that have left: other nodes with a folder may never have been
- * admitted.
+ * Resolves with the members when all of them serve, or when the cluster is told to end. Other
+ * nodes are asked only if all founders have left, since they may never have been admitted.
  */
 const allServe = async (cluster: LocalCluster, founders: number): Promise<readonly Member[]> => {
   const deadlineMs = Date.now() + READY_TIMEOUT_MS;
@@ -182,13 +181,15 @@ const allServe = async (cluster: LocalCluster, founders: number): Promise<readon
   };
   // Until then, another cluster may be answering on their ports.
   await until(() => cluster.isListening);
-  for (const { url } of seats.slice(0, founders)) {
-    const client = connect(url);
+  for (const [index, seat] of seats.entries()) {
+    if (index >= founders && members.length > 0) break;
+    const client = connect(seat.url);
     try {
       await until(async () => {
+        if (seat.state === 'left') return true;
         const { nodes, incomplete } = await statusOf(client);
         const all = nodes.filter(({ state }) => state !== 'leaving' && state !== 'removed');
-        members = all.filter(({ id }) => seats.some((seat) => seat.id === id));
+        members = all.filter(({ id }) => seats.some((each) => each.id === id));
         return members.length > 0 && members.every(serves) && incomplete === 0;
       });
     } finally {

@@ -1,16 +1,19 @@
 /**
  * Runs the processes of `coterie cluster`: starts and watches them and, if faults are allowed,
- * kills, pauses, wipes and restarts them, and cuts sites off, at a node's request.
+ * kills, pauses, wipes and restarts them, and cuts sites off, at a node's request. It ends the
+ * process of a node that has left the cluster.
  */
 import { fork } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { COMMAND_PATH } from '../../adapters/command-path.ts';
 import { holderOfDataDirectory, lockDataDirectory } from '../../adapters/data-lock.ts';
+import { connect } from '../../client/index.ts';
 import type { ProcessFault, ProcessState, SiteFault } from '../../inspector/data/records.ts';
+import { removalOf } from '../admin/gone.ts';
 import { freePorts, isFree } from './free-ports.ts';
 import { NODE_FLAGS } from './node-flags.ts';
 
@@ -60,6 +63,12 @@ const HOST = '127.0.0.1';
 const NODES_MAX = 64;
 /** How often the directories of dead nodes are checked for a node that was started by hand. */
 const LOOK_MS = 250;
+/** How often the nodes are asked whether they have left. */
+const ASK_MS = 1000;
+/** A node that has left runs this much longer, so that `coterie transfers --watch` at it can end. */
+const LINGER_MS = 3000;
+/** This file in a node's directory says that the node has left. */
+const LEFT_FILE = 'LEFT';
 
 export class LocalCluster {
   readonly #options: LocalClusterOptions;
@@ -74,12 +83,13 @@ export class LocalCluster {
     this.#options = options;
   }
 
-  /** Starts the founders, and the nodes that joined them in an earlier run. */
+  /** Starts the founders, and the nodes that joined them in an earlier run, unless they have left. */
   static async start(options: LocalClusterOptions): Promise<LocalCluster> {
     const cluster = new LocalCluster(options);
     for (let i = 1; i <= options.founders; i++) await cluster.#addSeat(`n${i}`);
     for (const id of joinedBefore(options)) await cluster.#addSeat(id);
-    for (const seat of cluster.#seats) cluster.#spawn(seat);
+    for (const seat of cluster.#present()) cluster.#spawn(seat);
+    setInterval(() => cluster.#askWhoLeft(), ASK_MS).unref();
     if (options.faults === 'allowed') setInterval(() => cluster.#findExternal(), LOOK_MS).unref();
     return cluster;
   }
@@ -94,7 +104,7 @@ export class LocalCluster {
 
   /** Whether all these processes listen themselves: others may hold their addresses. */
   get isListening(): boolean {
-    return this.#seats.every(({ state }) => state === 'running');
+    return this.#present().every(({ state }) => state === 'running');
   }
 
   /** Drains every node; called again, kills those left. */
@@ -122,16 +132,20 @@ export class LocalCluster {
   /** Rejects as soon as a node ends unasked, with the last thing it said. */
   failure(): Promise<never> {
     return new Promise((_, reject) => {
-      for (const seat of this.#seats) {
+      for (const seat of this.#present()) {
         // Not 'exit': its last words may still be unread then.
         seat.process!.once('close', (code, signal) => {
-          if (this.#leaving) return;
+          if (this.#leaving || seat.state === 'left') return;
           const end = code === null ? `was ended by ${signal}` : `ended with exit code ${code}`;
           const said = seat.said === '' ? '' : `: ${seat.said}`;
           reject(new Error(`node ${seat.id} ${end}${said}`));
         });
       }
     });
+  }
+
+  #present(): readonly Seat[] {
+    return this.#seats.filter(({ state }) => state !== 'left');
   }
 
   async #addSeat(id: string): Promise<Seat> {
@@ -143,7 +157,8 @@ export class LocalCluster {
     const hasRedisPort = port !== 0 && own + 200 <= 65535 && (await isFree(own + 200));
     const redis = `redis://${HOST}:${hasRedisPort ? own + 200 : (await freePorts(1))[0]!}`;
     const rest = { process: undefined, inspector: undefined, next: undefined, said: '' };
-    const seat: Seat = { id, url: `ws://${HOST}:${own}`, admin, redis, state: 'dead', ...rest };
+    const state = existsSync(join(this.#options.data, id, LEFT_FILE)) ? 'left' : 'dead';
+    const seat: Seat = { id, url: `ws://${HOST}:${own}`, admin, redis, state, ...rest };
     this.#seats.push(seat);
     return seat;
   }
@@ -168,7 +183,7 @@ export class LocalCluster {
     for (const each of defaults) args.push('--defaults', each);
     if (evictBytes !== undefined) args.push('--replica-evict-bytes', evictBytes);
     if (siteDelayMs > 0) args.push('--links-site-delay-ms', String(siteDelayMs));
-    for (const each of this.#seats) if (each !== seat) args.push('--seed', each.url);
+    for (const each of this.#present()) if (each !== seat) args.push('--seed', each.url);
     if (faults === 'allowed') args.push('--allow-faults');
     if (values === 'shown') args.push('--show-values');
     const child = fork(COMMAND_PATH, args, {
@@ -186,7 +201,8 @@ export class LocalCluster {
       const { fault } = message;
       if (fault !== undefined) {
         this.#applying = this.#applying.then(() => this.#applyFor(child, fault));
-      } else {
+      } else if (message.mayHaveLeft) void this.#endIfLeft(seat);
+      else {
         seat.inspector = message.inspector;
         this.#say(seat, 'running');
       }
@@ -194,7 +210,7 @@ export class LocalCluster {
     child.once('exit', () => {
       const isUnasked = seat.state === 'running' && seat.next === undefined && !this.#leaving;
       seat.process = undefined;
-      this.#say(seat, 'dead');
+      if (seat.state !== 'left') this.#say(seat, 'dead');
       if (isUnasked) this.#options.exited(id, args);
       if (seat.next === 'start' && !this.#leaving) this.#spawn(seat);
       else this.#tellIfGone();
@@ -213,9 +229,30 @@ export class LocalCluster {
     this.#send(asker, { processes: this.#states(), applied: true, ...refused });
   }
 
+  #askWhoLeft(): void {
+    for (const { process: child, state } of this.#seats) {
+      if (state === 'running') this.#send(child, { asksIfLeft: true });
+    }
+  }
+
+  /** Unless a member knows that the node has left, the cluster would wait for its return. */
+  async #endIfLeft(seat: Seat): Promise<void> {
+    const others = this.#seats.filter((each) => each !== seat && each.state === 'running');
+    const known = await Promise.all(others.map(({ url }) => knowsAsLeft(url, seat.id)));
+    if (!known.includes(true) || seat.state !== 'running' || seat.next !== undefined) return;
+    this.#say(seat, 'left');
+    try {
+      writeFileSync(join(this.#options.data, seat.id, LEFT_FILE), '');
+    } catch {
+      // The next run then starts the node, and ends it again.
+    }
+    // It drains when its channel closes.
+    setTimeout(() => seat.process?.connected && seat.process.disconnect(), LINGER_MS).unref();
+  }
+
   /** Notices nodes that were started by hand in place of dead ones, and that they have ended. */
   #findExternal(): void {
-    for (const seat of this.#seats) {
+    for (const seat of this.#present()) {
       if (seat.process !== undefined) continue;
       const state = this.#holderOf(seat) === undefined ? 'dead' : 'external';
       if (state !== seat.state) this.#say(seat, state);
@@ -232,6 +269,7 @@ export class LocalCluster {
     if ('site' in fault) return this.#applyToSite(fault);
     const { type, node } = fault;
     const seat = this.#seats.find(({ id }) => id === node);
+    if (seat?.state === 'left') throw new Error(`${node} has left the cluster, and cannot return`);
     const holder = seat && seat.process === undefined ? this.#holderOf(seat) : undefined;
     if (holder !== undefined) {
       throw new Error(
@@ -310,16 +348,29 @@ export class LocalCluster {
 
 /**
  * What a node is told of the processes. `applied`: the fault it asked for is in force, unless there
- * is a `refusal`.
+ * is a `refusal`. A node answers `asksIfLeft` only if it may have left.
  */
 export type ClusterMessage = {
   readonly processes?: readonly ProcessState[];
   readonly cutSites?: readonly string[];
   readonly applied?: true;
   readonly refusal?: string;
+  readonly asksIfLeft?: true;
 };
 
-type Message = { readonly inspector?: string; readonly fault?: ProcessFault | SiteFault };
+type Message = {
+  readonly inspector?: string;
+  readonly fault?: ProcessFault | SiteFault;
+  readonly mayHaveLeft?: true;
+};
+
+/** False also if the node at `url` does not answer in time, or is no member. */
+const knowsAsLeft = async (url: string, node: string): Promise<boolean> => {
+  const client = connect(url, { timeoutMs: ASK_MS });
+  const removal = await removalOf(client, node).catch(() => undefined);
+  await client.close();
+  return removal === 'left';
+};
 
 /** Empties a data directory under its lock. Throws DataDirectoryError if it is in use. */
 const wipe = (dataDir: string): void => {

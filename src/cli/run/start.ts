@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { pinoTrace } from '../../adapters/pino-trace.ts';
 import { startNode } from '../../index.ts';
-import type { NodeOptions, RunningNode } from '../../index.ts';
+import type { NodeOptions, RunningNode, Status } from '../../index.ts';
 import type { ProcessHost, ProcessState } from '../../inspector/data/records.ts';
 import { parseSiteN } from '../../node/runtime/config/site-n.ts';
 import { parseFounders } from '../../core/ring/members.ts';
@@ -46,6 +46,10 @@ const start = async (settings: readonly Effective[]): Promise<RunningNode> => {
       inspector: node.inspectorUrl,
       redis: node.redisUrl,
     });
+    process.on('message', (message: ClusterMessage | null) => {
+      if (message?.asksIfLeft && isOut(node.status()))
+        process.send?.({ mayHaveLeft: true }, () => undefined);
+    });
     return node;
   } catch (error) {
     if (!(error instanceof Error)) throw error;
@@ -56,6 +60,10 @@ const start = async (settings: readonly Effective[]): Promise<RunningNode> => {
     throw new CommandFailure(error.message, EXIT.refused);
   }
 };
+
+/** Whether the node was told to leave, and owns nothing any more. It may still hold records. */
+const isOut = ({ node, nodes, notesByCode }: Status): boolean =>
+  notesByCode['node-leaving'] !== undefined && nodes.every(({ id }) => id !== node);
 
 /** The log for the time before the node has its own. */
 const traceOf = (settings: readonly Effective[]): Trace => {

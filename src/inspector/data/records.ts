@@ -229,8 +229,11 @@ export type FaultsView = {
 
 export type ProcessState = {
   readonly id: string;
-  /** `external`: a process that somebody else started runs on its directory. */
-  readonly state: 'starting' | 'running' | 'paused' | 'dead' | 'external';
+  /**
+   * `external`: a process that somebody else started runs on its directory. `left`: it has left the
+   * cluster, and is never started again.
+   */
+  readonly state: 'starting' | 'running' | 'paused' | 'dead' | 'external' | 'left';
 };
 
 /** Faults that only the parent of the processes can cause. */
