@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import { jobOf } from '../data/actor-jobs.ts';
 import { idleTicksOf } from '../data/idle-ticks.ts';
-import { ACTOR_RECORDS_SHOWN } from '../data/record-history.ts';
+import { ACTOR_RECORDS_SHOWN } from './record-history.ts';
 import type { ActorGauge, InspectionRecord } from '../data/records.ts';
 import { inPlainWords } from '../data/words.ts';
 import { Summary } from './actor-summary.tsx';

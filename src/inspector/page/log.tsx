@@ -1,7 +1,7 @@
 /** Everything that happened, to filter, pause and export. */
 import { signal } from '@preact/signals';
 import { idleTicksOf } from '../data/idle-ticks.ts';
-import type { LogRow as Row } from '../data/record-history.ts';
+import type { LogRow as Row } from './record-history.ts';
 import { isLogEvent } from '../data/records.ts';
 import type { InspectionRecord, Recording } from '../data/records.ts';
 import {

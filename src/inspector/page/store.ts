@@ -13,8 +13,8 @@ import type {
   Tell,
   Verdict,
 } from '../data/records.ts';
-import { RecordHistory } from '../data/record-history.ts';
-import type { LogRow } from '../data/record-history.ts';
+import { RecordHistory } from './record-history.ts';
+import type { LogRow } from './record-history.ts';
 import { forgetOldest, takeStory } from '../data/story-rows.ts';
 import type { StoryRow } from '../data/story-rows.ts';
 

@@ -1,9 +1,9 @@
 /** The records and requests that a page holds, of the live cluster or of a recording. */
-import { withoutPastIdleTicks } from './idle-ticks.ts';
-import { isLogEvent } from './records.ts';
-import type { InspectionRecord, Tell } from './records.ts';
-import { isNews, takeRecord, takeStory } from './story-rows.ts';
-import type { StoryRow } from './story-rows.ts';
+import { withoutPastIdleTicks } from '../data/idle-ticks.ts';
+import { isLogEvent } from '../data/records.ts';
+import type { InspectionRecord, Tell } from '../data/records.ts';
+import { isNews, takeRecord, takeStory } from '../data/story-rows.ts';
+import type { StoryRow } from '../data/story-rows.ts';
 
 const RECORDS_MAX = 20_000;
 /** So many log events are kept beyond that, since a few busy seconds would push them all out. */
