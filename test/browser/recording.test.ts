@@ -109,7 +109,7 @@ recording('a run that broke opens at that moment, at the request of its key', as
 });
 
 recording('of real nodes it shows who fell silent, and which requests have no events', async () => {
-  const { cause, node, atMs } = run.records.find(
+  const { cause, node, atMs, facts } = run.records.find(
     ({ type, what }) => type === 'born' && what === 'put',
   )!;
   const told = run.records.filter((each) => each.actor !== 'world' && each.cause !== cause);
@@ -122,6 +122,7 @@ recording('of real nodes it shows who fell silent, and which requests have no ev
   await page.locator(`[data-panel="moment ${silent}"] .failed`, { hasText: 'silent' }).waitFor();
   await page.locator(`[data-panel="moment ${node}"] .ok`, { hasText: 'alive' }).waitFor();
   await page.click('[data-view-button=requests]');
+  await page.getByLabel('filter requests').fill(facts.key);
   await page.click(`[data-cause="${cause}"]`);
   await page.locator('[data-panel=story]', { hasText: 'but not its events' }).waitFor();
 });
