@@ -143,7 +143,7 @@ eviction('import and restore --overwrite count what a full cache refuses, and co
       assert.equal(await redis.get('session:1'), 'v');
 
       // The pages of a plain restore are merges: they are taken, and evicted afterwards.
-      assert.equal((await cli(['restore', backup], node.url)).code, 0);
+      assert.equal((await cli(['restore', backup, '--yes'], node.url)).code, 0);
       await eventually('an eviction', () => node.status().eviction.evicted === 1);
       assert.equal(await redis.exists('cache:put'), 0);
     });

@@ -109,7 +109,7 @@ only('a backup is only partial, and a restore replaces the key', async () => {
   assert.equal((await backup(node, 'refused')).code, 3);
   const { records, incomplete } = JSON.parse((await backup(node, 'partial', '--partial')).stdout);
   assert.deepEqual([records, incomplete.length], [1, 1]);
-  assert.equal((await cli(['restore', join(dir, 'before'), '--url', node.url])).code, 0);
+  assert.equal((await cli(['restore', join(dir, 'before'), '--yes', '--url', node.url])).code, 0);
   assert.equal((await node.client().get('k')).text(), VALUE);
   assert.equal((await backup(node, 'after')).code, 0);
 });

@@ -109,7 +109,7 @@ operator(
     const restored = await startNode(common);
     try {
       for (let round = 0; round < 2; round++) {
-        const merged = await json<{ records: number }>(['restore', backup], restored.url);
+        const merged = await json<{ records: number }>(['restore', backup, '--yes'], restored.url);
         assert.equal(merged.records, 43);
       }
       await using client = connect(restored.url);
@@ -165,7 +165,7 @@ operator('a record larger than a frame of a client comes back from a backup', as
   }
   const restored = await startNode({ ...common, dataDir: join(dir, 'large-restored') });
   try {
-    for (let round = 0; round < 2; round++) await json(['restore', backup], restored.url);
+    for (let round = 0; round < 2; round++) await json(['restore', backup, '--yes'], restored.url);
     const client = restored.client();
     const { values } = await client.get('large');
     assert.deepEqual(values.map((value) => [value.length, value[0], value.at(-1)]).sort(), [

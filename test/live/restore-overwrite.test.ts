@@ -74,11 +74,10 @@ overwrites.after(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-overwrites('it needs a selection that is not empty, and --yes needs it', async () => {
+overwrites('it needs a selection that is not empty', async () => {
   for (const [args, message] of [
     [['--overwrite'], /needs --prefix, --key or --db/],
     [['--overwrite', '--prefix', '', '--yes'], /--prefix: expected 1 to/],
-    [['--yes'], /--yes needs --overwrite/],
   ]) {
     const { code, stderr } = await restore(...args);
     assert.equal(code, 2, stderr);

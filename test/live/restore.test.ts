@@ -56,11 +56,14 @@ restores('with two of three nodes down it fails, names them, and can be run agai
     await cluster.kill('n2', 'n3');
     const failed = await cli(['restore', folder, '--timeout', '1500'], cluster.urlOf('n1'));
     assert.equal(failed.code, 4, failed.stdout);
-    assert.match(failed.stderr, /0 of 300 records merged so far\. Run the command again/);
+    assert.match(
+      failed.stderr,
+      /0 of 300 records merged so far\. Run the command again with --yes/,
+    );
     assert.match(failed.stderr, /n2 \(.*n3 \(/);
 
     await Promise.all([cluster.startNode('n2'), cluster.startNode('n3')]);
-    const { code, stderr } = await cli(['restore', folder], cluster.urlOf('n1'));
+    const { code, stderr } = await cli(['restore', folder, '--yes'], cluster.urlOf('n1'));
     assert.equal(code, 0, stderr);
     await cluster.kill('n1');
     assert.deepEqual(await absentAt(cluster.urlOf('n2'), { r: 2, strict: true }), []);
@@ -76,6 +79,7 @@ restores('a frozen owner is passed over, and status --wait ends only once it has
       const { code, stdout, stderr } = await cli(['restore', folder, '--json'], url);
       cluster.signal('n3', 'SIGCONT');
       assert.equal(code, 0, stderr);
+      assert.match(stderr, /could not check whether the cluster holds keys/);
       const { records, missed } = JSON.parse(stdout);
       assert.equal(records, 300);
       assert.deepEqual(
@@ -104,7 +108,10 @@ restores('one full disk of three is named, and two fail the restore', () =>
     const { behind } = JSON.parse((await cli(['status', '--json'], cluster.urlOf('n1'))).stdout);
     assert.ok(behind.some(({ node, hasMissedWrites }) => node === 'n3' && hasMissedWrites));
     await fillUp('n2');
-    const failed = await cli(['restore', folder, '--timeout', '1500'], cluster.urlOf('n1'));
+    const failed = await cli(
+      ['restore', folder, '--yes', '--timeout', '1500'],
+      cluster.urlOf('n1'),
+    );
     assert.equal(failed.code, 4, failed.stdout);
     assert.match(failed.stderr, /n2 \(INSUFFICIENT_STORAGE.*n3 \(INSUFFICIENT_STORAGE/);
   }),
@@ -126,7 +133,7 @@ restores('while a node joins, the owners after the next step need the keys too',
       assert.equal(failed.code, 4, failed.stdout);
       assert.match(failed.stderr, /stored the restored records: n3 \(/);
       await cluster.startNode('n3');
-      const restored = await cli(['restore', folder], url);
+      const restored = await cli(['restore', folder, '--yes'], url);
       assert.equal(restored.code, 0, restored.stderr);
     },
     ['--n', '2'],
@@ -141,7 +148,7 @@ restores("only the owners of the asked node's site count, and the other site fol
       const failed = await cli(['restore', folder, '--timeout', '1500'], cluster.urlOf('n1'));
       assert.equal(failed.code, 4, failed.stdout);
       assert.match(failed.stderr, /stored the restored records: n2 \(/);
-      const { code, stdout, stderr } = await cli(['restore', folder], cluster.urlOf('n3'));
+      const { code, stdout, stderr } = await cli(['restore', folder, '--yes'], cluster.urlOf('n3'));
       assert.equal(code, 0, stderr);
       assert.match(stdout, /^300 records merged into the site us;.*\n$/);
       const hasAll = async () => (await absentAt(cluster.urlOf('n1'), { r: 1 })).length === 0;
@@ -164,11 +171,11 @@ restores('strong keys need their majority', async () => {
       const url = cluster.urlOf('n1');
       assert.equal((await cli(['put', 'lock:b', 'bob', '--timeout', '30s'], url)).code, 0);
       await cluster.kill('n2', 'n3');
-      const failed = await cli(['restore', strong, '--timeout', '2s'], url);
+      const failed = await cli(['restore', strong, '--yes', '--timeout', '2s'], url);
       assert.equal(failed.code, 4, failed.stderr);
       assert.match(failed.stderr, /no majority: .*n2 \(.*n3 \(/);
       await Promise.all([cluster.startNode('n2'), cluster.startNode('n3')]);
-      const restored = await cli(['restore', strong], url);
+      const restored = await cli(['restore', strong, '--yes'], url);
       assert.equal(restored.code, 0, restored.stderr);
       assert.equal((await cli(['get', 'lock:a'], url)).stdout, 'ann\n');
     },
@@ -195,7 +202,7 @@ restores('a partial backup is called that, and restores with 0', () =>
     const { code, stdout } = await cli(['restore', copy], url);
     assert.equal(code, 0);
     assert.match(stdout, /holds only 14 of 16 partitions.*\n.*--partial.* in 1 partition\n/);
-    const report = JSON.parse((await cli(['restore', copy, '--json'], url)).stdout);
+    const report = JSON.parse((await cli(['restore', copy, '--yes', '--json'], url)).stdout);
     assert.deepEqual([report.incompletePartitions, report.absentPartitions], [[3], [14, 15]]);
     const whole = await cli(['restore', copy, '--partition', '0-2'], url);
     assert.doesNotMatch(whole.stdout, /partition/);
@@ -224,10 +231,64 @@ restores('a selection merges only its keys, and newer writes are pointed out', (
     assert.equal((await absentAt(url)).length, 288);
     await db.delete('k290');
     await db.put('k5', 'newer');
-    assert.match((await run()).stdout, /\n2 keys had newer writes.*--overwrite/);
+    assert.match((await run('--yes')).stdout, /\n2 keys had newer writes.*--overwrite/);
     const none = await run('--prefix', 'x');
     assert.deepEqual([none.code, /no key of the backup matches/.test(none.stderr)], [1, true]);
   }),
+);
+
+const IN_USE = /nothing was restored, because the cluster holds keys\. .*deleted.*add --yes/;
+
+const FIRST_WRITES = {
+  'a counter': ({ url }) => cli(['increment', 'visits'], url),
+  'a key of another database': ({ url }) => cli(['set', 'k', 'v', '--db', '9'], url),
+  'a row of a group': ({ url }) => cli(['set', 'chat', 'v', '--sort', 'a'], url),
+  'a strong key': ({ url }) => cli(['set', 'lock:a', 'v'], url),
+};
+
+for (const [name, write] of Object.entries(FIRST_WRITES)) {
+  restores(`a cluster that holds ${name} gets the whole backup only with --yes`, () =>
+    withNode(
+      async (node) => {
+        const written = await write(node);
+        assert.equal(written.code, 0, written.stderr);
+        const refused = await cli(['restore', folder], node.url);
+        assert.equal(refused.code, 3, refused.stdout);
+        assert.match(refused.stderr, IN_USE);
+        assert.deepEqual(await absentAt(node.url), KEYS);
+        assert.equal((await cli(['restore', folder, '--yes'], node.url)).code, 0);
+        assert.deepEqual(await absentAt(node.url), []);
+      },
+      { strong: ['lock:'] },
+    ),
+  );
+}
+
+restores('deleted keys need no confirmation, and neither does a selection', () =>
+  withNode(async ({ url }, db) => {
+    await db.set('trial', 'v');
+    await db.delete('trial');
+    for (const flags of [[], ['--key=k1'], ['--prefix=k'], ['--db=0'], ['--partition=1']]) {
+      const { code, stderr } = await cli(['restore', folder, '--json', ...flags], url);
+      assert.deepEqual([code, stderr], [0, ''], flags.join());
+    }
+  }),
+);
+
+restores('a key on any node is found, also while a third node is frozen', () =>
+  withCluster(
+    3,
+    async (cluster) => {
+      assert.equal((await cli(['set', 'only', 'v'], cluster.urlOf('n1'))).code, 0);
+      for (const url of cluster.urls) assert.equal((await cli(['restore', folder], url)).code, 3);
+      assert.equal((await cli(['restore', folder, '--yes'], cluster.urlOf('n1'))).code, 0);
+      cluster.signal('n3', 'SIGSTOP');
+      const { code, stderr } = await cli(['restore', folder], cluster.urlOf('n1'));
+      assert.equal(code, 3, stderr);
+      assert.match(stderr, IN_USE);
+    },
+    ['--n', '1'],
+  ),
 );
 
 restores.run();

@@ -144,7 +144,7 @@ sites('an operator adds a site, backs it up, and lets the first one leave', () =
     assert.match(await run('b', `backup ${dir}/us`), /1 records.*\nread from the site us/);
     const manifest = JSON.parse(readFileSync(join(dir, 'us/manifest.json'), 'utf8'));
     assert.deepEqual([manifest.n, manifest.nodes.toSorted()], [2, ['b', 'c']]);
-    assert.match(await run('a', `restore ${dir}/us`), /1 records merged into the site eu/);
+    assert.match(await run('a', `restore ${dir}/us --yes`), /1 records merged into the site eu/);
 
     await run('a', 'site leave eu --yes');
     assert.match((await early.get('k')).node, /[bc]/);

@@ -90,9 +90,9 @@ strong('a restore needs the prefixes, writes only absent keys, and raises tokens
     const other = node.client();
     await other.put('user:alice', 'newer');
     await says('status --wait', 3, /no node can be stopped safely: there is only one/, node.url);
-    await says(['restore', backup], 3, /coterie strong add lock: n:\n/, node.url);
+    await says(['restore', backup, '--yes'], 3, /coterie strong add lock: n:\n/, node.url);
     await says('strong add lock: n:', 0, /n: is strong/, node.url);
-    await says(['restore', backup], 0, /already had a value were kept/, node.url);
+    await says(['restore', backup, '--yes'], 0, /already had a value were kept/, node.url);
     assert.equal((await other.get('user:alice')).text(), 'newer');
     assert.equal(await other.increment(['n:', 'counter']), 73);
     assert.ok((await nextToken(other)) > token);

@@ -108,8 +108,8 @@ typed('watch and the shell show a set', async () => {
 
 typed('a backup of typed keys has format 2, and no restore counts an increment twice', async () => {
   const folder = join(dir, 'backup');
-  const succeeds = async (command, { url }) => {
-    const { code, stderr } = await cli([command, folder], url);
+  const succeeds = async (command, { url }, ...flags) => {
+    const { code, stderr } = await cli([command, folder, ...flags], url);
     assert.equal(code, 0, stderr);
   };
   await db.increment('saved', 5, { w: 3 });
@@ -121,7 +121,7 @@ typed('a backup of typed keys has format 2, and no restore counts an increment t
   await db.increment('saved', 20);
   await db.delete('deleted');
   await db.increment('deleted', 20);
-  await succeeds('restore', nodes[0]);
+  await succeeds('restore', nodes[0], '--yes');
   assert.deepEqual([await db.increment('saved'), await db.increment('deleted')], [26, 21]);
 
   const other = await startNode({ id: 'a', dataDir: join(dir, 'other') });
@@ -129,7 +129,7 @@ typed('a backup of typed keys has format 2, and no restore counts an increment t
     const client = other.client();
     await client.increment('saved', 100);
     for (const total of [106, 107]) {
-      await succeeds('restore', other);
+      await succeeds('restore', other, '--yes');
       assert.equal(await client.increment('saved'), total);
     }
   } finally {

@@ -27,7 +27,7 @@ for (const commit of SUPPORTED) {
       assert.match(failed.stderr, /n2 \(.*n3 \(/);
 
       await start(1, today);
-      const restored = await restore(today, urls[0]);
+      const restored = await restore(today, urls[0], '--yes');
       assert.equal(restored.code, 0, restored.stderr);
       assert.match(restored.stdout, /\nn3 missed/);
       await running.get(0).end('SIGKILL');

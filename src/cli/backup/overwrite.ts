@@ -22,7 +22,6 @@ import { Progress } from '../shared/progress.ts';
 import { SendWindow } from '../shared/send-window.ts';
 import { finishingKeys } from '../shared/signals.ts';
 import { printable } from '../shared/terminal.ts';
-import { filledSiteOf } from './asked-site.ts';
 import { OverwriteWriter } from './overwrite-writer.ts';
 import { checkWasPlain } from './restore-batches.ts';
 import { restorePlanOf } from './restore-nodes.ts';
@@ -64,11 +63,11 @@ class Tally {
 
 export const overwrite = async (
   client: Client,
+  site: string | undefined,
   source: RestoreSource,
   flags: OverwriteFlags,
 ): Promise<void> => {
   const isPlan = flags.yes !== true;
-  const site = await filledSiteOf(client);
   const { features } = source.manifest;
   if (!isPlan && features !== undefined) await ask(client, 'features.require', { features });
   const tally = new Tally();

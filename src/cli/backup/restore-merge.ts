@@ -10,7 +10,6 @@ import type { ConnectionFlags } from '../data/data.ts';
 import { Progress } from '../shared/progress.ts';
 import { SendWindow } from '../shared/send-window.ts';
 import { printable } from '../shared/terminal.ts';
-import { filledSiteOf } from './asked-site.ts';
 import { accessThrough } from './cluster-access.ts';
 import { BATCH_BYTES, Batches } from './restore-batches.ts';
 import type { Batch } from './restore-batches.ts';
@@ -26,11 +25,11 @@ type Missed = { readonly node: string; readonly reason: string; records: number 
 
 export const mergeBackup = async (
   client: Client,
+  site: string | undefined,
   source: RestoreSource,
   flags: ConnectionFlags,
 ): Promise<void> => {
   const { strong, features } = source.manifest;
-  const site = await filledSiteOf(client);
   const ring = await ownersOf(client);
   const hasStrong = await prepareStrongKeys(client, flags, strong);
   if (features !== undefined) await ask(client, 'features.require', { features });
@@ -46,7 +45,7 @@ export const mergeBackup = async (
     await merge.run(batches);
   } catch (error) {
     if (!(error instanceof CoterieError)) throw error;
-    const merged = `${merge.records} of ${source.total} records merged so far. Run the command again.`;
+    const merged = `${merge.records} of ${source.total} records merged so far. Run the command again with --yes.`;
     const details = { ...error.details, outcome: 'unknown' };
     throw new CoterieError(error.code, `${merged} Cause: ${error.message}`, details);
   } finally {

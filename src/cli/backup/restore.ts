@@ -3,8 +3,10 @@ import type { Command } from 'commander';
 import { withClient, withConnection } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
 import { usage } from '../shared/exit.ts';
+import { filledSiteOf } from './asked-site.ts';
 import { manifestOf } from './backup-files.ts';
 import { overwrite } from './overwrite.ts';
+import { refuseClusterInUse } from './restore-check.ts';
 import { mergeBackup } from './restore-merge.ts';
 import { RestoreSource } from './restore-source.ts';
 import { Selection, withSelection } from './selection.ts';
@@ -31,7 +33,10 @@ export const addRestoreCommand = (program: Command): void => {
       '--overwrite',
       'replace the selected keys even if they are newer; a dry run without --yes',
     )
-    .option('--yes', 'confirm --overwrite')
+    .option(
+      '--yes',
+      'confirm --overwrite, or a merge of the whole backup into a cluster that holds keys',
+    )
     .action(restore);
 };
 
@@ -40,8 +45,12 @@ const restore = async (dir: string, flags: RestoreFlags): Promise<void> => {
   if (flags.overwrite === true && selection.hasEveryKey) {
     throw usage('--overwrite needs --prefix, --key or --db');
   }
-  if (flags.yes === true && flags.overwrite !== true) throw usage('--yes needs --overwrite');
   const source = new RestoreSource(dir, await manifestOf(dir), selection, flags.partition);
   const run = flags.overwrite === true ? overwrite : mergeBackup;
-  await withClient(flags, (client) => run(client, source, flags));
+  const isWhole = selection.hasEveryKey && flags.partition === undefined;
+  await withClient(flags, async (client) => {
+    const site = await filledSiteOf(client);
+    if (isWhole && flags.yes !== true) await refuseClusterInUse(client, flags);
+    await run(client, site, source, flags);
+  });
 };

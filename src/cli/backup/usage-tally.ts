@@ -81,7 +81,8 @@ export class UsageTally {
   }
 }
 
-const isLive = (bytes: Uint8Array, nowMs: number): boolean => {
+/** Whether the record of a backup row has a value. */
+export const isLive = (bytes: Uint8Array, nowMs: number): boolean => {
   const { record, segments } = decodeBundle(bytes, nodeDigest.md5);
   const shown = shownOf(decodeRecord(record), 'causal', nowMs, (id) => segments.get(id));
   return shown.content !== undefined || shown.values.length > 0;
