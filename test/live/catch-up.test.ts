@@ -53,4 +53,23 @@ catchUp('so does each owner of a site that was away', async () => {
   }
 });
 
+catchUp('beside a full disk, only the full node may be stopped', async () => {
+  const cluster = await LiveCluster.start(3, ['--partitions', '8']);
+  try {
+    await cluster.stop('n3');
+    await cluster.startNode('n3', 'this-version', ['--replica-free-bytes-min', '1024GiB']);
+    const own = await cli(['status', '--wait', '1m'], cluster.urlOf('n3'));
+    assert.equal(own.code, 0, own.stderr);
+    // A list of addresses does not say which node is to be stopped.
+    for (const url of [cluster.urlOf('n1'), cluster.urls.toReversed().join()]) {
+      const { code, stdout, stderr } = await cli(['status', '--wait', '1s'], url);
+      assert.equal(code, 4, stdout);
+      assert.match(stderr, /writes would fail, because the disk of n3 is full/);
+    }
+    assert.match(own.stdout, /^it is safe to stop n3, but no node that can write\n/);
+  } finally {
+    await cluster.end();
+  }
+});
+
 catchUp.run();

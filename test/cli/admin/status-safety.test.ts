@@ -2,6 +2,7 @@
 import * as assert from 'node:assert/strict';
 import {
   obstaclesIn,
+  whyNoWriterToSpare,
   whyNoneToSpare,
   withFullDisks,
   withUnknownCatchUp,
@@ -66,6 +67,22 @@ safety('a node that is behind is waited for, unless its disk is full or it canno
     [obstaclesOf(mixed), withUnknownCatchUp(mixed), withFullDisks(mixed)],
     [[], ['n2'], ['n3']],
   );
+});
+
+safety('full disks count against the write quorum and the majority of their own site', () => {
+  const sites = ['eu', 'eu', 'eu', 'us', 'us', 'us'];
+  for (const [options, full, why] of [
+    [{}, [], /^$/],
+    [{}, ['n3'], /^writes would fail, because the disk of n3 is full/],
+    [{ config: { defaultW: 1 } }, ['n3'], /^$/],
+    [{ nodes: 4 }, ['n3'], /^$/],
+    [{ nodes: 4 }, ['n3', 'n4'], /^writes would fail, because the disks of n3.* n4 are full/],
+    [{ nodes: 4, strong }, ['n3'], /^writes of strong keys would fail/],
+    [{ nodes: 6, sites }, ['n6'], /^$/],
+  ]) {
+    const [status] = statusesIn(clusterOf({ seed: 1, nodes: 3, ...options }).world);
+    assert.match(whyNoWriterToSpare(status, full) ?? '', why);
+  }
 });
 
 safety.run();
