@@ -226,6 +226,23 @@ stories('a file that has grown into the floor of its disk takes all but cached v
   assert.equal(on('cache:k', 'set v'), 'OK');
 });
 
+stories('a disk below 2.5 times the limit is noted, and the advised limit ends the note', () => {
+  const [{ node, disk, config }] = setUp({ nodes: 1, n: 1 }).hosts;
+  const noteAt = (factor) => {
+    disk.faults.freeBytes = config.replica.freeBytesMin + factor * AMPLE;
+    return node.status().notesByCode['cache-too-large']?.[0] ?? '';
+  };
+  assert.equal(noteAt(2.501), '');
+  for (const factor of [2.4999, 2, 1.4999, 0.3]) {
+    config.replica.evictBytes = AMPLE;
+    const [, size, unit] = /Lower the limit to (\S+) (.)iB/.exec(noteAt(factor)) ?? [];
+    config.replica.evictBytes = size * (unit === 'G' ? 2 ** 30 : 2 ** 20);
+    assert.ok(config.replica.evictBytes < AMPLE, `${size} at ${factor}`);
+    assert.equal(noteAt(factor), '');
+  }
+  assert.match(noteAt(0.001), /\. Add disk space\.$/);
+});
+
 stories('a node that owns nothing offers a refused write to one owner only', () => {
   const { hosts, owners, put, on, total, ballast } = setUp({ nodes: 4 });
   ballast();

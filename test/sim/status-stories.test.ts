@@ -1,10 +1,12 @@
 /** What the status says about overload, disk space and old hints. */
 import * as assert from 'node:assert/strict';
+import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { verdictOf } from '../../src/inspector/data/verdict.ts';
 import { obstaclesAmong } from '../../src/node/clients/admin/safety.ts';
+import { World } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';
-import { cluster } from './cluster.ts';
+import { cluster, clusterOf, until } from './cluster.ts';
 
 const stories = suite('the notes of the status');
 
@@ -66,6 +68,52 @@ stories('old hints are noted if their node is up', () => {
   for (const { clock } of world.hosts) clock.pause(1_800_000);
   world.clock.advance(1_810_000);
   assert.equal(isNoted(), true);
+});
+
+const rebuildNoteOf = ({ node }) => node.status().notesByCode.rebuilding?.[0];
+
+/** Counts how many of 40 gets fail. They may degrade, as those of a client do by default. */
+const failedGetsAt = (world, host) => {
+  let failed = 0;
+  for (let at = 0; at < 40; at++) {
+    const get = { type: 'get', key: keyOfText(`k${at}`), strict: false, timeoutMs: 1000 };
+    world.ask(host, { ...get, degraded: 'one-owner' }, ({ code }) => (failed += code ? 1 : 0));
+  }
+  world.clock.advance(2000);
+  return failed;
+};
+
+stories('a founder that dies before the others have compared is said to block reads', () => {
+  let blocked = 0;
+  for (let seed = 1; seed <= 4; seed++) {
+    const world = new World({ seed, nodes: 3, digest: nodeDigest });
+    const [first, second, third] = world.hosts;
+    for (const host of world.hosts) world.start(host);
+    until(world, 'the founders have met', () => world.hosts.some(rebuildNoteOf), 5000, 1);
+    world.crash(third);
+    world.clock.advance(20_000);
+    const notes = () => [first, second].flatMap((host) => rebuildNoteOf(host) ?? []);
+    for (const note of notes()) assert.match(note, /Reads of them may fail until n3 is back/);
+    if (notes().length > 0 && failedGetsAt(world, first) > 0) blocked += 1;
+    world.start(third);
+    until(world, 'the notes are gone', () => notes().length === 0);
+  }
+  assert.ok(blocked > 0);
+});
+
+stories('other replicas are said to answer for a wiped node only if a read quorum is up', () => {
+  const { world } = clusterOf({ seed: 1, nodes: 4, n: 4 });
+  const [first, , third, fourth] = world.hosts;
+  for (const host of [first, fourth]) world.crash(host);
+  first.disk.wipe();
+  world.start(first);
+  world.clock.advance(20_000);
+  assert.equal(failedGetsAt(world, first), 0);
+  assert.match(rebuildNoteOf(first), /Other replicas answer those reads/);
+  world.crash(third);
+  world.clock.advance(20_000);
+  assert.equal(failedGetsAt(world, first), 40);
+  assert.match(rebuildNoteOf(first), /Reads of them may fail until n3 and n4 are back/);
 });
 
 stories.run();

@@ -6,6 +6,7 @@ import type { Metric } from '../../../ports/metric.ts';
 import type { Storage } from '../../../ports/storage.ts';
 import type { ExpiryAnswer } from '../../../wire/expiry-messages.ts';
 import { isCached } from '../../requests/coordinator/prefix-defaults.ts';
+import { evictBytesProblem } from '../../runtime/config/config-checks.ts';
 import { gauge, total } from '../../runtime/telemetry/metric-kinds.ts';
 import type { Notes } from '../../runtime/telemetry/notes.ts';
 import type { EvictionReport } from '../../runtime/telemetry/status.ts';
@@ -21,8 +22,10 @@ type Objection = EvictionReport['objections'][number] & { readonly atMs: number 
 
 /** The status reports an owner's objection for this long after its last answer. */
 const OBJECTION_MS = 3_600_000;
-/** The data file may reach this multiple of the limit, which is soft and excludes free pages. */
-const FILE_PER_LIMIT = 1.5;
+/** Values of mixed sizes can fragment the data file until it is this multiple of the limit. */
+const FILE_PER_LIMIT = 2.5;
+/** The advised limit is this share of the largest that fits, so that it still fits when rounded. */
+const ADVISED_SHARE = 0.95;
 
 export class EvictionReports {
   readonly #dependencies: EvictionReportsDependencies;
@@ -145,8 +148,12 @@ export class EvictionReports {
       const { fileBytes, freeBytes } = storage.usage();
       const roomBytes = Math.max(fileBytes, fileBytes + freeBytes - config.replica.freeBytesMin);
       if (FILE_PER_LIMIT * limitBytes <= roomBytes) return undefined;
-      const advised = bytesText(roomBytes / FILE_PER_LIMIT);
-      return `the cache may fill the disk of ${self} before it reaches replica.evictBytes (${bytesText(limitBytes)}). Lower the limit to ${advised}, or add disk space.`;
+      const advisedBytes = (ADVISED_SHARE * roomBytes) / FILE_PER_LIMIT;
+      const remedy =
+        evictBytesProblem(advisedBytes) === undefined
+          ? `Lower the limit to ${bytesText(advisedBytes)}, or add disk space`
+          : 'Add disk space';
+      return `the cache may fill the disk of ${self} before it reaches replica.evictBytes (${bytesText(limitBytes)}). ${remedy}.`;
     } catch {
       // A stopped node still reports its status, even if its data directory is gone.
       return undefined;

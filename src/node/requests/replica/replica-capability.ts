@@ -4,6 +4,8 @@
  * straight from the dispatcher to the replica.
  */
 import { counted } from '../../../core/base/counted.ts';
+import type { NodeId, PartitionId } from '../../../core/base/ids.ts';
+import { listed } from '../../../core/base/listed.ts';
 import { digestOf } from '../../../core/ring/gossip.ts';
 import { DEFAULT_SITE } from '../../../core/ring/sites.ts';
 import { handling } from '../../runtime/capability/capability.ts';
@@ -83,17 +85,44 @@ export const replication = (dependencies: Dependencies): Capability => {
     metrics: () => [
       one(
         'coterie_partitions_incomplete',
-        'Owned partitions that are being rebuilt; other replicas serve their reads meanwhile.',
+        'Owned partitions that are being rebuilt; their reads need R other replicas that are complete.',
         completeness.missing().length,
       ),
     ],
   };
 };
 
-const rebuildNote = ({ self, witness, completeness }: Dependencies): string | false => {
+const rebuildNote = (dependencies: Dependencies): string | false => {
+  const { self, witness, completeness } = dependencies;
   const incomplete = completeness.missing().length;
   if (incomplete === 0) return false;
   const wiped = witness.isBehind ? ', because its disk was wiped or restored' : '';
   const cause = completeness.isCopy ? ', because its data directory is a copy' : wiped;
-  return `${self} is rebuilding ${counted(incomplete, 'partition')}${cause}. Other replicas answer those reads meanwhile, so keep them running. \`coterie repair status\` shows the progress.`;
+  return `${self} is rebuilding ${counted(incomplete, 'partition')}${cause}. ${readsText(dependencies)} \`coterie repair status\` shows the progress.`;
+};
+
+/** Says whether other owners can serve the partitions that this node is rebuilding. */
+const readsText = ({ self, config, map: { ring }, completeness }: Dependencies): string => {
+  const isDown = (node: NodeId): boolean => ring.healthOf(node) === 'down';
+  const othersIn = (partition: PartitionId): readonly NodeId[] =>
+    ring.ownersIn(partition).filter((node) => node !== self && !ring.isRemoved(node));
+  const missing = completeness.missing();
+  // A read does not degrade beside an owner that is up and refuses it (A13), so R others must answer.
+  const unserved = missing.filter((partition) => {
+    const others = othersIn(partition);
+    const complete = others.filter(
+      (node) => !isDown(node) && !completeness.mayBeLackedBy(node, partition),
+    );
+    return complete.length < Math.min(config.defaultR, others.length + 1);
+  });
+  if (unserved.length === 0) {
+    return 'Other replicas answer those reads meanwhile, so keep them running.';
+  }
+  const which = unserved.length === missing.length ? 'them' : `${unserved.length} of them`;
+  const down = [...new Set(unserved.flatMap(othersIn))].filter(isDown).toSorted();
+  const until =
+    down.length === 0
+      ? 'meanwhile'
+      : `until ${listed(down)} ${down.length === 1 ? 'is' : 'are'} back`;
+  return `Reads of ${which} may fail ${until}, because too few complete replicas are reachable.`;
 };
