@@ -1,6 +1,6 @@
 /**
  * What a guest may ask and see. A guest is a viewer without an admin's token, at a node that has a
- * tokens file. The node that serves the viewer applies this, so it holds for older nodes too.
+ * tokens file. The node that serves the viewer applies this to the answers of all nodes.
  */
 import type { Ask, Facts, InspectionRecord, Tell } from './data/records.ts';
 

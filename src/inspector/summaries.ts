@@ -101,7 +101,7 @@ const antiEntropy = (
   { standings, lastExchanges }: AntiEntropyContext,
   { node, contextOf, nowMs }: SummarySources,
 ): ActorSummary => {
-  const { behind = [], repair, nodes, node: self } = node.status();
+  const { behind, repair, nodes, node: self } = node.status();
   const underWay = ['catchUp', 'exchange']
     .flatMap((child) => (contextOf(child) as ExchangeContext | undefined) ?? [])
     .map((exchange) => {
@@ -239,7 +239,7 @@ const newsText = ({ history, announcements }: Book): string => {
 };
 
 const aside = ({ finding }: AsideContext, { node }: SummarySources): ActorSummary => {
-  const rows = (node.status().aside ?? []).map((each) => [each.node, asideText(each)]);
+  const rows = node.status().aside.map((each) => [each.node, asideText(each)]);
   const own = finding
     ? `This node has a reason to step aside: ${asideText(finding)}.`
     : 'This node has no reason to step aside.';

@@ -44,4 +44,4 @@ export const untilReady = async (
 
 /** Strong keys need all founders, and the verdict knows whether this node's disk is full. */
 const isWritable = (status: Status): boolean =>
-  status.notesByCode?.['cluster-forming'] === undefined && verdictOf(status).acceptsWrites === true;
+  status.notesByCode['cluster-forming'] === undefined && verdictOf(status).acceptsWrites === true;

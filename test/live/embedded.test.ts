@@ -98,10 +98,9 @@ embedded('gives an operator bytes of his own, in which nothing else of the node 
   const client = node.client();
   await client.put('k', 'v'.repeat(200));
   const { held } = (await client.admin('backup.plan', {})) as { held: number[] };
-  const page = await client.admin('backup.read', { partition: held[0] });
-  const [[, record] = assert.fail()] = page['rows'] as [Uint8Array, Uint8Array][];
-  assert.ok(record.length > 200);
-  assert.equal(record.buffer.byteLength, record.length);
+  const { entries } = await client.admin('backup.page', { partition: held[0] });
+  assert.ok(entries.length > 200);
+  assert.equal(entries.buffer.byteLength, entries.length);
 });
 
 embedded('makes a service of three processes, as the guide shows', async () => {

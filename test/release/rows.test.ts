@@ -38,8 +38,8 @@ rows('a backup is restored into another ring, whose own backup has the same form
       const { format, features } = readJson(folder, 'backup', 'manifest.json');
       assert.deepEqual([format, features], [2, ['groups']]);
     }
-    // This is how the command of the first release asks.
-    await assert.rejects(node.client().admin('backup.read', { partition: 0 }), {
+    // A command that does not name a feature gets no rows that use it.
+    await assert.rejects(node.client().admin('backup.page', { partition: 0 }), {
       code: 'UNSUPPORTED_VERSION',
       message: /use the feature groups/,
     });

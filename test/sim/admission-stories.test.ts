@@ -423,18 +423,20 @@ stories('a backup gets small pages with rests among clients, and whole ones with
   const { world, serve, fill } = withSlowClients();
   fill(20, 10_000);
   const pages = [];
-  const read = { type: 'admin', command: 'backup.read', args: { partition: 0 }, timeoutMs: 3000 };
+  const read = { type: 'admin', command: 'backup.page', args: { partition: 0 }, timeoutMs: 3000 };
   const readPage = () => {
-    world.ask(world.hosts[1], read, ({ result }) => pages.push(result.rows.length));
+    world.ask(world.hosts[1], read, ({ result }) =>
+      pages.push([result.records, result.restMs > 20]),
+    );
     world.clock.advance(20);
   };
   readPage();
   readPage();
-  assert.deepEqual(pages, [7]);
+  assert.deepEqual(pages.at(-1), [7, true]);
   serve(1000);
   world.clock.advance(15_000);
   readPage();
-  assert.deepEqual(pages, [7, 7, 20]);
+  assert.deepEqual(pages.at(-1), [20, false]);
 });
 
 stories('a backup keeps the floor of joins, unless requests wait a fifth of their timeout', () => {

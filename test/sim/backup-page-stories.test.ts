@@ -9,6 +9,7 @@ import { recordFilesIn } from '../../src/cli/backup/records-writer.ts';
 import { CoterieError } from '../../src/core/base/errors.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { rowKey } from '../../src/core/base/row-keys.ts';
+import { LEAVES } from '../../src/core/merkle/merkle.ts';
 import { decodeRecord } from '../../src/core/record/record-bytes.ts';
 import { shownValues } from '../../src/core/record/record.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
@@ -47,7 +48,7 @@ const filled = (config = {}, nodes = 3) => {
 
   const sent = new Map();
   /** `before(node, command, count)` runs ahead of each question, which it counts by node and name. */
-  const backUp = async ({ before = () => {}, asReleased = [] } = {}) => {
+  const backUp = async ({ before = () => {}, readsAll = false } = {}) => {
     const counts = new Map();
     const sourceOf = async (host) => {
       const admin = async (command, args = {}) => {
@@ -59,12 +60,13 @@ const filled = (config = {}, nodes = 3) => {
         world.ask(host, { type: 'admin', command, args, timeoutMs: 3000 }, (it) => (reply = it));
         until(world, 'an answer', () => reply !== undefined, 3000, 1);
         if (reply.type === 'failed') throw new CoterieError(reply.code, reply.message);
-        const { records = reply.result.rows?.length ?? 0 } = reply.result;
+        const { records = 0 } = reply.result;
         sent.set(host.id, (sent.get(host.id) ?? 0) + records);
-        return { ...reply.result, restMs: 0 };
+        // The others must send every leaf for which the primary does not vouch.
+        const unaccounted = readsAll && { unaccounted: [...Array(LEAVES).keys()] };
+        return { ...reply.result, ...unaccounted, restMs: 0 };
       };
-      const plan = { ...(await admin('backup.plan')), hasPages: !asReleased.includes(host.id) };
-      return { client: { admin }, plan };
+      return { client: { admin }, plan: await admin('backup.plan') };
     };
     const sources = await Promise.all(world.hosts.filter(({ node }) => node).map(sourceOf));
     sent.clear();
@@ -112,10 +114,9 @@ stories('the others send the leaves that differ, and the file is as if all were 
   world.clock.advance(15_000);
   const paged = await assertWhole();
   assert.deepEqual(sentBy(), [50, 2, 2]);
-  const mixed = await assertWhole({ asReleased: ['n1'] });
-  const released = await assertWhole({ asReleased: ['n1', 'n2', 'n3'] });
+  const whole = await assertWhole({ readsAll: true });
   assert.deepEqual(sentBy(), [50, 51, 51]);
-  assert.deepEqual([mixed.file, released.file], [paged.file, paged.file]);
+  assert.deepEqual(paged.file, whole.file);
 });
 
 stories('a row that the primary has lost comes from the others', async () => {

@@ -1,6 +1,7 @@
 /** A disk that is not the newest this node had is recognised, and refilled before it is read (C7). */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
+import { rowsIn } from '../../src/cli/backup/holder.ts';
 import { bytesOfKey, keyOfText } from '../../src/core/base/ids.ts';
 import { encodeRecord } from '../../src/core/record/record-bytes.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
@@ -72,11 +73,10 @@ backups('a partition of many pages is read whole, each record once', () => {
   let after: unknown;
   do {
     const args = { partition: 0, after };
-    const page = c.ask(0, { type: 'admin', command: 'backup.read', args, timeoutMs: 1000 }, 50);
+    const page = c.ask(0, { type: 'admin', command: 'backup.page', args, timeoutMs: 1000 }, 50);
     assert.ok(page.type === 'admin-is', codeOf(page));
-    const rows = page.result['rows'] as readonly (readonly [Uint8Array, Uint8Array])[];
-    for (const [key] of rows) read.push(new TextDecoder().decode(key));
-    sizes.push(rows.reduce((sum, [, { length }]) => sum + length, 0));
+    for (const { key } of rowsIn(page.result)) read.push(key);
+    sizes.push(page.result.entries.length);
     after = page.result['next'];
   } while (after !== undefined);
   assert.deepEqual(read, inOrder);

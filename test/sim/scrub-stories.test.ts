@@ -1,7 +1,7 @@
 /** How a node finds damage that nobody reads, and mends it from its peers (RULES C7). */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import type { Standing } from '../../src/core/backup/backup.ts';
+import { rowsIn } from '../../src/cli/backup/holder.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { leafOf } from '../../src/core/merkle/merkle.ts';
 import { partitionOf } from '../../src/core/ring/ring.ts';
@@ -121,11 +121,10 @@ scrub('a backup does not count who leaves a damaged row out of it', () => {
   until(c.world, 'it serves', () => host.node?.state === 'serving');
   const { partition } = host.node!.ringView.placeOf(keyOfText('k5'));
   const args = { partition };
-  const page = c.ask(2, { type: 'admin', command: 'backup.read', args, timeoutMs: 1000 }, 50);
+  const page = c.ask(2, { type: 'admin', command: 'backup.page', args, timeoutMs: 1000 }, 50);
   assert.ok(page.type === 'admin-is', codeOf(page));
-  const { standing, rows } = page.result as { standing: Standing; rows: [Uint8Array][] };
-  assert.ok(rows.every(([key]) => Buffer.from(key).toString() !== 'k5'));
-  assert.equal(standing.isComplete, false);
+  assert.ok(rowsIn(page.result).every(({ key }) => key !== 'k5'));
+  assert.equal(page.result.standing.isComplete, false);
 });
 
 scrub('a damaged row that is read makes its node miss what the disk lost beside it', () => {

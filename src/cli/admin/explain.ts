@@ -70,8 +70,7 @@ const explain = async (
   flags: OperatorFlags,
   args: { readonly key: KeyItem },
 ): Promise<readonly OfNode<Explained>[]> => {
-  // Nodes of an earlier release lack the command, and their cluster has no strong prefix.
-  const { strong = [] } = await statusOf(client);
+  const { strong } = await statusOf(client);
   const nodes = await askEveryNode(client, flags, async (from) => ({
     ...(await ask<Explained>(from, 'key.explain', args)),
     ...(strong.length > 0 && (await ask<object>(from, 'strong.explain', args))),
@@ -158,7 +157,7 @@ const explainText = (nodes: readonly OfNode<Explained>[]): string => {
   ].join('\n');
 };
 
-/** A typed key keeps all its writers. Of a plain one, and from an older node, the vector tells. */
+/** A typed key keeps all its writers. Those of a plain key are in its version vector. */
 const writersIn = ({ siblings, vector }: NonNullable<Explained['record']>): number =>
   Math.max(0, ...siblings.map(({ writers = 0 }) => writers)) || vector.length;
 

@@ -24,9 +24,7 @@ const show = (flags: OperatorFlags, command: string): Promise<void> =>
 
 const textOf = ({ enabled, pending }: FeaturesAnswer): string => {
   const first =
-    enabled.length === 0
-      ? 'no cluster feature is enabled: nodes can be rolled back to any earlier release'
-      : `enabled: ${enabled.join(', ')}`;
+    enabled.length === 0 ? 'no cluster feature is enabled yet' : `enabled: ${enabled.join(', ')}`;
   const others = pending.map(({ feature, behind }) => pendingText([feature], behind));
   return `${[first, ...others].join('\n')}\n`;
 };

@@ -5,7 +5,7 @@
  *
  *   1. its advertised address;
  *   2. through the node that the command is connected to, which relays (protocol.md, `relay`);
- *   3. the addresses that the command was given, for older nodes, which cannot relay.
+ *   3. the addresses that the command was given, since only an admin's token may relay.
  */
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -66,7 +66,7 @@ const prefixesIn = (texts: readonly string[], flags: KeyFlags): readonly Uint8Ar
 };
 
 const add = async (client: Client, prefix: Uint8Array, { site, json }: AddFlags): Promise<void> => {
-  const { sites = [] } = await statusOf(client);
+  const { sites } = await statusOf(client);
   if (site === undefined && sites.length > 1) {
     throw usage(
       `--site is required in a multi-site cluster. Choose the home site from ${sites.map(({ name }) => name).join(', ')}`,

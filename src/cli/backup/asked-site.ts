@@ -15,6 +15,5 @@ export const filledSiteOf = async (client: Client): Promise<string | undefined> 
   );
 };
 
-/** A node of an earlier release names no site, neither its own nor those of the others. */
 export const nodesOfSite = (status: Status): Status['nodes'] =>
   nodesIn(status).filter(({ site }) => site === status.site);

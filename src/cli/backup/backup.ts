@@ -48,7 +48,7 @@ const backUp = async (client: Client, dir: string, flags: BackupFlags): Promise<
       const copier = new Copier(ports, sources, wanted, flags);
       await copier.run();
       const { files, features } = copier;
-      // An earlier release must not restore strong keys as plain ones.
+      // The records of strong keys look like plain ones, so no page has named this feature.
       if (strong !== undefined) features.add(STRONG);
       return {
         ...formatWith([...features].sort()),

@@ -17,7 +17,7 @@ export async function* ownerRows(sources: Sources, partition: number, clock: Clo
   let reached = '';
   for (let tries = 0; tries < TRIES_MAX; tries++) {
     const owners = sources.all.filter(({ plan }) => plan.complete.includes(partition));
-    const preferred = owners.filter(({ plan }) => tries > 0 || plan.isAside !== true);
+    const preferred = owners.filter(({ plan }) => tries > 0 || !plan.isAside);
     const source = preferred[(partition + tries) % preferred.length] ?? owners[0];
     const holder = source && new Holder(source, partition, clock);
     const from = reached;

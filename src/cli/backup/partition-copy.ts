@@ -28,7 +28,7 @@ export type PartitionCopy = {
 };
 
 /** Hears of the pages that make up the bulk of the file. */
-export type PageCopied = (page: Entries & Pick<Page, 'reach'>) => void;
+export type PageCopied = (page: Entries & Partial<Pick<Page, 'reach'>>) => void;
 
 export type CopyPorts = { readonly clock: Clock; readonly files: RecordFiles };
 
@@ -44,7 +44,7 @@ export const copyPartition = async (
     .map((source) => new Holder(source, partition, clock));
   await Promise.all(holders.map((holder) => holder.askForLeaves()));
   const complete = holders.filter(({ isComplete }) => isComplete);
-  const preferred = complete.filter(({ source }) => source.plan.isAside !== true);
+  const preferred = complete.filter(({ source }) => !source.plan.isAside);
   const primary = preferred[partition % preferred.length] ?? complete[0];
 
   const unaccounted = new Set<number>();
@@ -94,9 +94,9 @@ const runsLacking = (
   unaccounted: ReadonlySet<number>,
 ): readonly LeafRun[] => {
   // A primary that fell silent, gave the partition away or lost a row vouches for no leaf.
-  if (primary?.isComplete !== true || leaves === undefined) return ALL_LEAVES;
-  if (unaccounted.size === 0 && Buffer.compare(leaves, primary.leaves!) === 0) return [];
-  const [sent, held] = [decodeLeaves(primary.leaves!), decodeLeaves(leaves)];
+  if (primary?.isComplete !== true) return ALL_LEAVES;
+  if (unaccounted.size === 0 && Buffer.compare(leaves, primary.leaves) === 0) return [];
+  const [sent, held] = [decodeLeaves(primary.leaves), decodeLeaves(leaves)];
   return runsOf(held, (leaf) => held[leaf] !== sent[leaf] || unaccounted.has(leaf));
 };
 
@@ -117,14 +117,13 @@ const runsReceived = async (
   owner: Holder,
   others: readonly Holder[],
 ): Promise<readonly LeafRun[]> => {
-  if (owner.leaves === undefined) return ALL_LEAVES;
   const before = decodeLeaves(owner.leaves);
   await owner.askForLeaves();
   if (!owner.isComplete) return [];
   const now = decodeLeaves(owner.leaves);
-  const held = others.map(({ leaves }) => leaves && decodeLeaves(leaves));
+  const held = others.map(({ leaves }) => decodeLeaves(leaves));
   const mayDiffer = (leaf: number): boolean =>
-    held.some((each) => each === undefined || ![NO_HASH, before[leaf]].includes(each[leaf]));
+    held.some((each) => ![NO_HASH, before[leaf]].includes(each[leaf]));
   return runsOf(now, (leaf) => now[leaf] !== before[leaf] && mayDiffer(leaf));
 };
 

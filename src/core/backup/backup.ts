@@ -65,7 +65,7 @@ export type BackupManifest = {
   readonly startedAt: string;
   readonly finishedAt: string;
   readonly nodes: readonly string[];
-  /** The nodes that were not read whole. Earlier releases do not say. */
+  /** The nodes that were not read whole. The manifests of early releases lack this. */
   readonly skipped?: readonly string[];
   readonly files: readonly BackupFile[];
 };

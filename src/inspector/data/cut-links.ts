@@ -22,7 +22,7 @@ export const refusalNotes = (view: Status, address: string): readonly string[] =
   notesCoded(view, 'peer-refused').filter((note) => note.startsWith(`${address} `));
 
 const refusalAt = (view: Status | undefined, peer: string): 'TLS' | 'secret' | undefined => {
-  if (view?.tlsRefusals?.some(({ node }) => node === peer)) return 'TLS';
+  if (view?.tlsRefusals.some(({ node }) => node === peer)) return 'TLS';
   // This runs for every pair of nodes, and most have no such note.
   if (view === undefined || notesCoded(view, 'peer-refused').length === 0) return undefined;
   const address = view.nodes.find(({ id }) => id === peer)?.address;

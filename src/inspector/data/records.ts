@@ -31,7 +31,7 @@ export type InspectionRecord = {
   readonly actor: string;
   readonly what: string;
   readonly state?: string;
-  /** What led to `state`. Earlier releases do not record it. */
+  /** What led to `state`. The recordings of early releases lack it. */
   readonly taken?: readonly TakenTransition[];
   /** The long-lived actor that sent the event, if XState names one. */
   readonly sender?: string;
@@ -151,7 +151,6 @@ export type Gauges = {
   /** One in so many requests is recorded; 0: none. */
   readonly sampleEvery: number;
   readonly faults?: FaultsView;
-  /** Nodes of older releases send neither of these. */
   readonly usage?: Usage;
   readonly inspector?: InspectorAddress;
 };

@@ -11,7 +11,7 @@ export const Summary = ({ node, actor }: { readonly node: string; readonly actor
   const isMute = isSilent(node);
   useEffect(() => {
     if (isMute) return undefined;
-    // Most actors have no summary, and a node of an older release refuses the question.
+    // Most actors have no summary.
     const refresh = (): void =>
       void ask<ActorSummary>(node, { type: 'summary', actor }).then(setSummary, () =>
         setSummary(undefined),

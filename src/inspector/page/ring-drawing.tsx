@@ -200,8 +200,7 @@ export const Moves = ({ picture }: { readonly picture: RingPicture }) => {
             {[
               arriving > 0 ? `receives ${arriving}` : '',
               incomplete > 0 ? `rebuilds ${incomplete}` : '',
-              // Nodes of an earlier release report no streams.
-              streams?.partitions > 0 ? streamText(streams) : '',
+              streams.partitions > 0 ? streamText(streams) : '',
               departing > 0 ? `hands off ${departing}, ${recordsGiven} records so far` : '',
             ]
               .filter((part) => part !== '')

@@ -121,7 +121,7 @@ export const settle = (
 /** A node that is dead for good stays behind until it is removed. */
 const behindIn = (world: World): readonly BehindReport[] =>
   servingHosts(world)
-    .flatMap(({ node }) => node!.status().behind ?? [])
+    .flatMap(({ node }) => node!.status().behind)
     .filter(({ node }) => !world.hostOf(node).gone);
 
 /** Nothing stays unwritten, and no record changes any more, even if all keys are read again. */

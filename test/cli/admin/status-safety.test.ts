@@ -5,8 +5,6 @@ import {
   whyNoWriterToSpare,
   whyNoneToSpare,
   withFullDisks,
-  withUnknownCatchUp,
-  withUnknownVotes,
 } from '../../../src/cli/admin/status-safety.ts';
 import { clusterOf, until } from '../../sim/cluster.ts';
 import { suite } from '../../suite.ts';
@@ -49,24 +47,19 @@ safety('each disk can be wiped at the first moment without an obstacle', () => {
   assert.deepEqual(get(0).texts, ['kept']);
 });
 
-safety('a node with outdated epochs is waited for, and one of an earlier release is named', () => {
+safety('a node with outdated epochs is waited for', () => {
   const [first, ...others] = safeStatuses({ strong });
   const outdated = { ...first, votes: { ...first.votes, digest: 0 } };
   assert.match(obstaclesOf([outdated, ...others]).join(), /do not agree on the acceptors/);
-  const mixed = [{ ...first, votes: undefined }, ...others];
-  assert.deepEqual([obstaclesOf(mixed), withUnknownVotes(mixed)], [[], ['n1']]);
 });
 
-safety('a node that is behind is waited for, unless its disk is full or it cannot tell', () => {
+safety('a node that is behind is waited for, unless its disk is full', () => {
   const [first, second, third] = safeStatuses();
   const behind = [{ node: 'n3', sources: ['n1'], hasMissedWrites: false, forMs: 1 }];
   const reporting = { ...first, behind };
   assert.deepEqual(obstaclesOf([reporting, second, third]), ['n3 has yet to catch up with n1']);
-  const mixed = [reporting, { ...second, behind: undefined }, { ...third, diskFull: true }];
-  assert.deepEqual(
-    [obstaclesOf(mixed), withUnknownCatchUp(mixed), withFullDisks(mixed)],
-    [[], ['n2'], ['n3']],
-  );
+  const mixed = [reporting, second, { ...third, diskFull: true }];
+  assert.deepEqual([obstaclesOf(mixed), withFullDisks(mixed)], [[], ['n3']]);
 });
 
 safety('full disks count against the write quorum and the majority of their own site', () => {

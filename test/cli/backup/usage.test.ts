@@ -26,7 +26,7 @@ const ROWS = [...'abcde']
   .toSorted((a, b) => (sortNameOf(a) < sortNameOf(b) ? -1 : 1));
 
 const owner = (node, failsAt) => ({
-  plan: { node, complete: [0], hasPages: true },
+  plan: { node, complete: [0] },
   client: {
     admin: async (_, { after = 0 }) => {
       if (after === failsAt) throw new CoterieError('UNREACHABLE', 'gone');

@@ -1,5 +1,5 @@
 import * as assert from 'node:assert/strict';
-import { cautiousView, neededOf, restoredUnder } from '../../../src/core/backup/restore-quorum.ts';
+import { neededOf, restoredUnder } from '../../../src/core/backup/restore-quorum.ts';
 import { suite } from '../../suite.ts';
 
 const quorums = suite('the quorum of a restored page');
@@ -47,19 +47,6 @@ quorums('answers count together only under one entry, and for every next step th
   assert.ok(!isRestored([...from('c', stable), ...from('a', moving)]));
   // A newcomer that has not heard of its join has taken nothing.
   assert.ok(!isRestored([...from('ac', moving), ...from('d', stable)]));
-});
-
-quorums("a released node's view needs enough copies for whoever leaves", () => {
-  const neededIn = (owners, newcomers, members, quorum = USUAL) => {
-    const seen = { version: 0, owners: [...owners], newcomers: [...newcomers] };
-    const { next, nextW } = cautiousView(seen, members, quorum);
-    return `${nextW} of ${next.join('')}`;
-  };
-  assert.equal(neededIn('abc', '', 5), '2 of abc');
-  assert.equal(neededIn('abc', 'de', 5), '3 of abcd');
-  assert.equal(neededIn('ab', 'c', 3), '2 of abc');
-  assert.equal(neededIn('abc', '', 2), '3 of abc');
-  assert.equal(neededIn('abc', 'd', 4, { n: 3, w: 3 }), '4 of abcd');
 });
 
 quorums.run();

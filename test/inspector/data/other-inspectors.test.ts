@@ -16,7 +16,7 @@ const node = (id, more = {}, heardAtMs = 10_000) => ({
 const linked = (...others) =>
   otherInspectors(node('n1'), [node('n1'), ...others], 2500).map(({ id }) => id);
 
-links('nodes that were silent before, and those of older releases, are left out', () => {
+links('nodes that were silent before, and those without an address, are left out', () => {
   assert.deepEqual(linked(node('n2', {}, 5000), { ...node('n3'), gauges: {} }, node('n4')), ['n4']);
 });
 

@@ -14,14 +14,14 @@ export const obstaclesAmong = (statuses: readonly Status[]): readonly string[] =
       .join(),
   );
   if (new Set(views).size !== 1) return ['the nodes do not agree on the members yet'];
-  const digests = new Set(statuses.flatMap(({ votes }) => votes?.digest ?? []));
+  const digests = new Set(statuses.flatMap(({ votes }) => votes.digest ?? []));
   return digests.size > 1 ? ['the nodes do not agree on the acceptors of strong keys yet'] : [];
 };
 
 const obstaclesAt = (status: Status): readonly string[] => {
-  const { node, nodes, incomplete, transfers, votes, tlsRefusals = [] } = status;
+  const { node, nodes, incomplete, transfers, votes, tlsRefusals } = status;
   const { state = 'not a member', hints = 0 } = nodes.find(({ id }) => id === node) ?? {};
-  const { missing = 0, moving = 0 } = votes ?? {};
+  const { missing, moving } = votes;
   const down = nodesIn(status).filter(({ health }) => health === 'down');
   const refused = (id: string): string | false => {
     const refusal = tlsRefusals.find((each) => each.node === id);
@@ -40,8 +40,8 @@ const obstaclesAt = (status: Status): readonly string[] => {
 
 /** A node whose disk is full cannot catch up, so it is not waited for (RULES C11). */
 const nodesBehind = (statuses: readonly Status[]): readonly string[] => {
-  const full = new Set(statuses.flatMap(({ node, diskFull }) => (diskFull === true ? [node] : [])));
-  const reports = statuses.flatMap(({ behind = [] }) => behind);
+  const full = new Set(statuses.flatMap(({ node, diskFull }) => (diskFull ? [node] : [])));
+  const reports = statuses.flatMap(({ behind }) => behind);
   const nodes = new Set(reports.map(({ node }) => node).filter((node) => !full.has(node)));
   return [...nodes].map((node) => {
     const about = reports.filter((each) => each.node === node);

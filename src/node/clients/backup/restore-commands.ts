@@ -1,7 +1,7 @@
 /**
- * Restores the records that are not sent in pages: strong keys, large collections, and everything
- * from an older `coterie restore`. The node keeps state only for a record that arrives in pieces.
- * Restoring a record twice is harmless, since records merge.
+ * Restores the records that are not sent in pages: strong keys and large collections. The node
+ * keeps state only for a record that arrives in pieces. Restoring a record twice is harmless, since
+ * records merge.
  */
 import { ENTRY_BYTES_MAX } from '../../../core/backup/backup.ts';
 import { decodeBundle } from '../../../core/backup/bundle.ts';

@@ -176,17 +176,17 @@ export const incidentMetrics = (counts: IncidentCounts): readonly Metric[] => [
   total(
     'coterie_origins_refused_total',
     'Browser connections rejected because their origin is not allowed.',
-    counts.refusedOrigins ?? 0,
+    counts.refusedOrigins,
   ),
   total(
     'coterie_tokens_refused_total',
     'Authentication failures due to an unknown, expired or missing token.',
-    counts.refusedTokens ?? 0,
+    counts.refusedTokens,
   ),
   total(
     'coterie_thread_pool_busy_total',
     'Checks, one per gossip round, that found a commit waiting for the thread pool.',
-    counts.threadPoolBusy ?? 0,
+    counts.threadPoolBusy,
   ),
   total(
     'coterie_storage_read_errors_total',
