@@ -95,6 +95,7 @@ const LONG: readonly string[] = [
   'live/stately',
   'live/strange-peers',
   'live/strong',
+  'live/too-old',
   'live/trouble',
   'live/typed-keys',
   'live/unread-log',

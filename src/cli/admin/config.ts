@@ -14,9 +14,17 @@ import type { Effective, Setting } from '../../node/runtime/config/settings.ts';
 import { checkCache } from '../../server/cache-check.ts';
 import { checkEnvironment } from '../shared/environment-files.ts';
 import { asUsage, parseDefaults, settingsOf, withSettings } from '../shared/settings.ts';
-import { print, withClient, withConnection } from '../data/data.ts';
+import { print, withConnection } from '../data/data.ts';
 import type { Client } from '../../client/index.ts';
-import { answered, ask, askEveryNode, refuseSilence, showing, shows } from './operator.ts';
+import {
+  answered,
+  asOperator,
+  ask,
+  askEveryNode,
+  refuseSilence,
+  showing,
+  shows,
+} from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { tableText } from '../shared/table.ts';
 import { note } from '../shared/terminal.ts';
@@ -60,7 +68,7 @@ export const addConfigCommand = (program: Command): void => {
     .option('--every-node', 'change all nodes, not only the node at --url')
     .action((name: string, value: string, _: unknown, command: Command) => {
       const flags = command.optsWithGlobals<OperatorFlags>();
-      return withClient(flags, (client) => set(client, name, value, flags));
+      return asOperator(flags, (client) => set(client, name, value, flags));
     });
 };
 

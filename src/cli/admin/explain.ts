@@ -56,13 +56,10 @@ export const addExplainCommands = (program: Command): void => {
     .description(
       'show the replicas of a key, their versions and its recent requests, but not its value',
     )
-    .action((key: string, flags: OperatorFlags & KeyFlags) =>
-      showing(
-        flags,
-        (client) => explain(client, flags, { key: keyItemFrom(key, flags) }),
-        explainText,
-      ),
-    );
+    .action((key: string, flags: OperatorFlags & KeyFlags) => {
+      const args = { key: keyItemFrom(key, flags) };
+      return showing(flags, (client) => explain(client, flags, args), explainText);
+    });
 };
 
 const explain = async (

@@ -89,16 +89,17 @@ export const addFaultCommand = (program: Command): void => {
   for (const { name, argument, does, example, faultOf } of FAULTS) {
     withConnection(fault.command(name).argument(argument), example)
       .description(does)
-      .action((said: string, flags: OperatorFlags) =>
-        showing(
+      .action((said: string, flags: OperatorFlags) => {
+        const args = { fault: faultOf(said) };
+        return showing(
           flags,
-          async (client) => ask<Shown>(client, 'fault.apply', { fault: faultOf(said) }),
+          (client) => ask<Shown>(client, 'fault.apply', args),
           (shown) =>
             shown.node === said
               ? `${said} answered before the fault took effect. To check the result, ask another node.\n`
               : textOf(shown),
-        ),
-      );
+        );
+      });
   }
 };
 

@@ -8,9 +8,9 @@ import type { ExchangeProgress } from '../../node/repair/anti-entropy/exchange-d
 import type { RepairOfPeer, RepairProgress } from '../../node/repair/anti-entropy/repair-run.ts';
 import type { RepairStatus } from '../../node/repair/anti-entropy/repair-commands.ts';
 import { ambiguityIn, parseCount, parseDuration } from '../../core/input/quantities.ts';
-import { print, withClient, withConnection } from '../data/data.ts';
+import { print, withConnection } from '../data/data.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
-import { ask, showing, shows } from './operator.ts';
+import { asOperator, ask, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { byName, tableText } from '../shared/table.ts';
 
@@ -32,7 +32,14 @@ export const addRepairCommand = (program: Command): void => {
       '--since <duration>',
       'skip peers that were found in sync within this time: 30s, 10m, 2h',
     )
-    .action((flags: RepairFlags) => withClient(flags, (client) => run(client, flags)));
+    .action((flags: RepairFlags) => {
+      const { partition, since } = flags;
+      const range = {
+        ...(partition === undefined ? {} : { partition }),
+        ...(since === undefined ? {} : { sinceMs: durationMs(since) }),
+      };
+      return asOperator(flags, (client) => run(client, range, flags));
+    });
 
   shows(repair.command('status'), 'repair status --watch')
     .description('show what background repair has found and fixed since the node started')
@@ -45,7 +52,7 @@ export const addRepairCommand = (program: Command): void => {
     .description('check every record on the node now, and restore damaged ones from other replicas')
     .action((_: RepairFlags, command: Command) => {
       const flags: RepairFlags = command.optsWithGlobals();
-      return withClient(flags, (client) => scrub(client, flags));
+      return asOperator(flags, (client) => scrub(client, flags));
     });
 };
 
@@ -68,12 +75,13 @@ const scrub = async (client: Client, { json }: RepairFlags): Promise<void> => {
   if (json === true) print(now.scrub);
 };
 
-const run = async (client: Client, flags: RepairFlags): Promise<void> => {
-  const { partition, since, json } = flags;
-  const begun = await ask<RepairStatus>(client, 'repair.start', {
-    ...(partition === undefined ? {} : { partition }),
-    ...(since === undefined ? {} : { sinceMs: durationMs(since) }),
-  });
+const run = async (
+  client: Client,
+  range: Readonly<Record<string, number>>,
+  flags: RepairFlags,
+): Promise<void> => {
+  const { json } = flags;
+  const begun = await ask<RepairStatus>(client, 'repair.start', range);
   if (json !== true && begun.site !== undefined) process.stdout.write(`${withinText(begun)}\n`);
   let shown = '';
   let now = begun;

@@ -7,14 +7,14 @@ import { parseList } from '../../core/input/words.ts';
 import type { Declaring } from '../../node/features/strong/declarations.ts';
 import type { Recovery, StrongStatus } from '../../node/features/strong/strong-commands.ts';
 import { parseStrongPrefixes } from '../../server/strong-prefixes.ts';
-import { print, withClient, withConnection } from '../data/data.ts';
+import { print, withConnection } from '../data/data.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
 import { keyFrom, keyItemFrom, withKey, withKeyOrRow } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { Progress } from '../shared/progress.ts';
 import { asUsage } from '../shared/settings.ts';
 import { printable } from '../shared/terminal.ts';
-import { ask, showing, shows, statusOf } from './operator.ts';
+import { asOperator, ask, showing, shows, statusOf } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { recoveryText, statusText } from './strong-text.ts';
 
@@ -41,7 +41,7 @@ export const addStrongCommand = (program: Command): void => {
     .option('--site <site>', 'home site of the prefixes; required in a multi-site cluster')
     .action((texts: readonly string[], flags: AddFlags) => {
       const prefixes = prefixesIn(texts, flags);
-      return withClient(flags, async (client) => {
+      return asOperator(flags, async (client) => {
         for (const prefix of prefixes) await add(client, prefix, flags);
       });
     });
@@ -54,7 +54,7 @@ export const addStrongCommand = (program: Command): void => {
       "also recover the partition of this key, if most of the key's replicas are corrupt",
     )
     .option('--yes', 'accept that acknowledged writes may be lost')
-    .action((flags: RecoverFlags) => withClient(flags, (client) => recover(client, flags)));
+    .action((flags: RecoverFlags) => recover(flags));
 };
 
 /** As after `--strong`, commas part them. With `--escaped` each is taken exactly. */
@@ -100,14 +100,16 @@ const refuseWithoutAcceptors = async (client: Client): Promise<void> => {
   );
 };
 
-const recover = async (client: Client, flags: RecoverFlags): Promise<void> => {
+const recover = (flags: RecoverFlags): Promise<void> => {
   const key = flags.key !== undefined && { key: keyItemFrom(flags.key, flags) };
   const args = { ...key, confirmed: flags.yes === true };
-  const recovery = await ask<Recovery>(client, 'strong.recover', args);
-  if (flags.json === true) print(recovery);
-  else process.stdout.write(printable(recoveryText(recovery)));
-  if (recovery.shards.length > 0 && !recovery.recovered) {
-    throw new CommandFailure('nothing was changed: to go ahead, add --yes', EXIT.refused);
-  }
-  if (recovery.waitingFor.length > 0) throw new CommandFailure('', EXIT.refused);
+  return asOperator(flags, async (client) => {
+    const recovery = await ask<Recovery>(client, 'strong.recover', args);
+    if (flags.json === true) print(recovery);
+    else process.stdout.write(printable(recoveryText(recovery)));
+    if (recovery.shards.length > 0 && !recovery.recovered) {
+      throw new CommandFailure('nothing was changed: to go ahead, add --yes', EXIT.refused);
+    }
+    if (recovery.waitingFor.length > 0) throw new CommandFailure('', EXIT.refused);
+  });
 };
