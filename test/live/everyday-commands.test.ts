@@ -3,7 +3,7 @@ import * as assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { failure } from '../../src/cli/data/data.ts';
+import { failure } from '../../src/cli/shared/connection.ts';
 import { programFor } from '../../src/cli/program.ts';
 import { siteOfEachNode } from '../../src/cli/run/site-sizes.ts';
 import { CoterieError, connect, sortKey } from '../../src/client/index.ts';

@@ -12,9 +12,9 @@ import {
 } from '../../node/runtime/config/settings.ts';
 import type { Effective, Setting } from '../../node/runtime/config/settings.ts';
 import { checkCache } from '../../server/cache-check.ts';
+import { withConnection } from '../shared/connection.ts';
 import { checkEnvironment } from '../shared/environment-files.ts';
 import { asUsage, parseDefaults, settingsOf, withSettings } from '../shared/settings.ts';
-import { print, withConnection } from '../data/data.ts';
 import type { Client } from '../../client/index.ts';
 import {
   answered,
@@ -27,7 +27,7 @@ import {
 } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { tableText } from '../shared/table.ts';
-import { note } from '../shared/terminal.ts';
+import { note, print } from '../shared/terminal.ts';
 
 type ConfigFlags = {
   readonly effective?: boolean;

@@ -2,10 +2,10 @@
 import type { Command } from 'commander';
 import { parseDuration } from '../../core/input/quantities.ts';
 import type { FaultsView } from '../../inspector/data/records.ts';
-import { withConnection } from '../data/data.ts';
 import { usage } from '../shared/exit.ts';
 import { ask, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
+import { withConnection } from '../shared/connection.ts';
 import { tableText } from '../shared/table.ts';
 
 type Shown = FaultsView & { readonly node: string };

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { pendingText } from '../../core/ring/features.ts';
 import type { FeaturesAnswer } from '../../node/cluster/membership/feature-commands.ts';
-import { withConnection } from '../data/data.ts';
+import { withConnection } from '../shared/connection.ts';
 import { ask, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 

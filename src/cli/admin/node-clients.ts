@@ -15,8 +15,8 @@ import { nodeClock, nodeRandom } from '../../client/transport/node-socket.ts';
 import type { Ending, Transport } from '../../client/transport/transport.ts';
 import type { Status } from '../../index.ts';
 import type { Relayed } from '../../node/clients/admin/admin-relay.ts';
-import { openClient, urlsOf } from '../data/data.ts';
-import type { ConnectionFlags } from '../data/data.ts';
+import { openClient, urlsOf } from '../shared/connection.ts';
+import type { ConnectionFlags } from '../shared/connection.ts';
 
 type HandledRequest = ReturnType<Parameters<Transport['request']>[0]>;
 

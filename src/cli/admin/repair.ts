@@ -8,11 +8,12 @@ import type { ExchangeProgress } from '../../node/repair/anti-entropy/exchange-d
 import type { RepairOfPeer, RepairProgress } from '../../node/repair/anti-entropy/repair-run.ts';
 import type { RepairStatus } from '../../node/repair/anti-entropy/repair-commands.ts';
 import { ambiguityIn, parseCount, parseDuration } from '../../core/input/quantities.ts';
-import { print, withConnection } from '../data/data.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { asOperator, ask, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
+import { withConnection } from '../shared/connection.ts';
 import { byName, tableText } from '../shared/table.ts';
+import { print } from '../shared/terminal.ts';
 
 type RepairFlags = OperatorFlags & {
   readonly partition?: number;

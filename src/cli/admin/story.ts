@@ -2,12 +2,12 @@
 import type { Command } from 'commander';
 import type { InspectionRecord, StorySummary } from '../../inspector/data/records.ts';
 import { plainOutcome } from '../../inspector/data/words.ts';
-import { print, withConnection } from '../data/data.ts';
-import type { ConnectionFlags } from '../data/data.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { answered, asOperator, ask, askEveryNode, refuseSilence } from './operator.ts';
+import { withConnection } from '../shared/connection.ts';
+import type { ConnectionFlags } from '../shared/connection.ts';
 import { tableText } from '../shared/table.ts';
-import { printable } from '../shared/terminal.ts';
+import { print, printable } from '../shared/terminal.ts';
 import { stepText } from './story-text.ts';
 
 export const addStoryCommand = (program: Command): void => {

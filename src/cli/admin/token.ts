@@ -6,13 +6,12 @@ import { nodeDigest } from '../../adapters/node-digest.ts';
 import { pemOfFile } from '../../adapters/pem-file.ts';
 import { signToken } from '../../client/sign-token.ts';
 import { CoterieError } from '../../core/base/errors.ts';
-import { print } from '../data/data.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { durationIn } from '../shared/flag-values.ts';
 import { expiryOf } from './expiry.ts';
 import { rolesOf } from './role.ts';
 import { tableText } from '../shared/table.ts';
-import { note } from '../shared/terminal.ts';
+import { note, print } from '../shared/terminal.ts';
 import { flagValue, readFile, readOrBegin, repeated, saveFile, withFile } from './tokens-file.ts';
 import type { WrittenToken } from './tokens-file.ts';
 

@@ -5,7 +5,7 @@ import type { Status } from '../../index.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { reachNode } from '../admin/node-clients.ts';
 import type { Reached } from '../admin/node-clients.ts';
-import type { ConnectionFlags } from '../data/data.ts';
+import type { ConnectionFlags } from '../shared/connection.ts';
 
 export type NodeAddress = Pick<Status['nodes'][number], 'id' | 'address'>;
 

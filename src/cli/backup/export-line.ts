@@ -9,8 +9,7 @@ import { shownOf, shownUntil } from '../../core/datatypes/record-state.ts';
 import { decodeRecord } from '../../core/record/record-bytes.ts';
 import type { SegmentId } from '../../core/record/segment-list.ts';
 import { collectionAsJson } from '../data/content-text.ts';
-import { base64 } from '../data/data.ts';
-import { printable, utf8Of } from '../shared/terminal.ts';
+import { base64, printable, utf8Of } from '../shared/terminal.ts';
 
 /** JSON allows these in a string, but some readers of lines split at them. */
 const LINE_SEPARATORS = /[\u2028\u2029]/g;

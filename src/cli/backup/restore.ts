@@ -1,8 +1,8 @@
 /** `coterie restore`: brings the records of a backup into a running cluster of any size. */
 import type { Command } from 'commander';
 import { asOperator } from '../admin/operator.ts';
-import { withConnection } from '../data/data.ts';
-import type { ConnectionFlags } from '../data/data.ts';
+import { withConnection } from '../shared/connection.ts';
+import type { ConnectionFlags } from '../shared/connection.ts';
 import { usage } from '../shared/exit.ts';
 import { filledSiteOf } from './asked-site.ts';
 import { manifestOf } from './backup-files.ts';

@@ -6,7 +6,7 @@ import { byteString, showBytes, showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { unescapeKey } from '../../core/base/key-text.ts';
 import { answered, ask, askEveryNode } from '../admin/operator.ts';
-import type { ConnectionFlags } from '../data/data.ts';
+import type { ConnectionFlags } from '../shared/connection.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 
 const POLL_MS = 100;

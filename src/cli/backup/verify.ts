@@ -20,10 +20,9 @@ import { compactDataDirectory, verifyDataDirectory } from '../../server/offline.
 import type { PartitionSeen, StorageReport } from '../../server/offline.ts';
 import { manifestOf, readRecordsFile, skippedLines } from './backup-files.ts';
 import { refuseUnfinished } from './backup-folder.ts';
-import { print } from '../data/data.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { bytesText } from '../../core/base/bytes-text.ts';
-import { printable } from '../shared/terminal.ts';
+import { print, printable } from '../shared/terminal.ts';
 import { Progress } from '../shared/progress.ts';
 
 type Flags = { readonly json?: boolean };

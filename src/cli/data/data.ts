@@ -1,17 +1,13 @@
 /** `coterie get` and `put`, and what the other data commands share with them. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { textOfFile } from '../../adapters/text-file.ts';
-import { connectOn } from '../../client/api/connect.ts';
-import { CoterieError } from '../../client/index.ts';
-import type { Applied, Client, ConnectOptions, Values } from '../../client/index.ts';
-import { NODE_PLATFORM } from '../../client/transport/node-platform.ts';
-import { unmaskedSockets } from '../../client/transport/node-socket.ts';
+import type { Applied, Client, CoterieError, Values } from '../../client/index.ts';
 import { KEY_BYTES_MAX } from '../../core/base/ids.ts';
-import { parseClientAddress } from '../../core/input/addresses.ts';
-import { parseChoice, parseList } from '../../core/input/words.ts';
+import { parseChoice } from '../../core/input/words.ts';
+import { withClient, withConnection } from '../shared/connection.ts';
+import type { ConnectionFlags } from '../shared/connection.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
-import { durationIn, timeToLive } from '../shared/flag-values.ts';
+import { timeToLive } from '../shared/flag-values.ts';
 import {
   inDatabase,
   keyFrom,
@@ -22,31 +18,25 @@ import {
 } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { expiryText } from '../shared/expiry-text.ts';
-import { note, printable, utf8Of, writeValue } from '../shared/terminal.ts';
+import { base64, note, print, utf8Of, writeValue } from '../shared/terminal.ts';
 import { collectionAsJson, collectionAsLines, collectionOf } from './content-text.ts';
-import { refuseRedisAddress, refuseRedisPort } from './wrong-port.ts';
 
-export type DataFlags = KeyFlags & {
-  readonly url?: string;
-  readonly tokenFile?: string;
-  readonly json?: boolean;
-  readonly r?: number;
-  readonly w?: number;
-  readonly dw?: number;
-  readonly timeout?: number;
-  readonly strict?: boolean;
-  readonly scope?: 'site' | 'all';
-  readonly degraded?: boolean;
-  readonly context?: string;
-  readonly ifAbsent?: boolean;
-  readonly ifContext?: boolean;
-  readonly lww?: boolean;
-  readonly ttl?: number;
-  readonly file?: string;
-  readonly raw?: boolean;
-};
-
-const DEFAULT_URL = 'ws://127.0.0.1:7400';
+export type DataFlags = KeyFlags &
+  ConnectionFlags & {
+    readonly r?: number;
+    readonly w?: number;
+    readonly dw?: number;
+    readonly strict?: boolean;
+    readonly scope?: 'site' | 'all';
+    readonly degraded?: boolean;
+    readonly context?: string;
+    readonly ifAbsent?: boolean;
+    readonly ifContext?: boolean;
+    readonly lww?: boolean;
+    readonly ttl?: number;
+    readonly file?: string;
+    readonly raw?: boolean;
+  };
 
 export const addDataCommands = (program: Command): void => {
   withConnection(withKeyOrRow(program.command('get')).argument('<key>'), 'get cart:alice --json')
@@ -87,96 +77,6 @@ export const addDataCommands = (program: Command): void => {
       await withClient(flags, (client) => write(flags, client.put(key, value, putOptions(flags))));
       if (argument === '-') note('the value "-" was stored as it is; --file - reads stdin');
     });
-};
-
-/** Adds the flags of a command that connects to a node, and examples, which omit the program. */
-export const withConnection = (command: Command, ...examples: readonly string[]): Command =>
-  command
-    .addHelpText(
-      'after',
-      `\nExample${examples.length > 1 ? 's' : ''}:\n  coterie ${examples.join('\n  coterie ')}\n`,
-    )
-    .option(
-      '--url <url>',
-      'host:port or ws[s]://host:port of a node, or a comma-separated list (or COTERIE_URL)',
-    )
-    .option(
-      '--token-file <file>',
-      'file with the authentication token (or the token itself in COTERIE_TOKEN)',
-    )
-    .option(
-      '--timeout <duration>',
-      'timeout per request, including retries: 5s, or a number of milliseconds',
-      durationIn('ms'),
-    )
-    .option('--json', 'print JSON');
-
-export type ConnectionFlags = Pick<DataFlags, 'url' | 'tokenFile' | 'timeout' | 'json'>;
-
-/** Runs `task` with a connected client; failures of the store become exit codes. */
-export const withClient = async (
-  flags: ConnectionFlags,
-  task: (client: Client) => Promise<void>,
-): Promise<void> => {
-  const client = openClient(flags);
-  try {
-    await task(client);
-  } catch (error) {
-    if (!(error instanceof CoterieError)) throw error;
-    await refuseRedisPort(urlsOf(flags), error);
-    throw failure(error, flags);
-  } finally {
-    await client.close('now');
-  }
-};
-
-/** The addresses that the flags or the environment name. */
-export const urlsOf = (flags: ConnectionFlags): readonly string[] => {
-  const text = flags.url ?? process.env['COTERIE_URL'] ?? DEFAULT_URL;
-  const source = flags.url === undefined ? 'COTERIE_URL' : '--url';
-  refuseRedisAddress(text);
-  const typed = parseList(text) ?? [];
-  return (typed.length === 0 ? [text] : typed).map((each) => {
-    const url = parseClientAddress(each);
-    if (url === undefined) throw usage(`${source}: expected ws://host:port, found ${each}`);
-    return url;
-  });
-};
-
-/**
- * A client of the node that the flags or the environment name; `meant` says who must answer there.
- * Throws a usage failure.
- */
-export const openClient = (
-  flags: ConnectionFlags,
-  meant: Pick<ConnectOptions, 'cluster' | 'node'> = {},
-): Client => {
-  const urls = urlsOf(flags);
-  if (flags.timeout !== undefined && (flags.timeout < 1 || flags.timeout > 600_000)) {
-    throw usage(`--timeout must be from 1 to 600000 ms, found ${flags.timeout}`);
-  }
-  return connectOn({ ...NODE_PLATFORM, sockets: unmaskedSockets }, urls, {
-    ...meant,
-    name: 'coterie-cli',
-    token: tokenOf(flags),
-    timeoutMs: flags.timeout,
-    // The command is for the node it names.
-    addresses: 'given',
-    // A person is waiting: report too few nodes after one more try, not after seconds.
-    quorumRetriesMax: 1,
-  });
-};
-
-/** The token itself is never a flag: a list of processes would show it. */
-export const tokenOf = ({ tokenFile }: ConnectionFlags): string | undefined => {
-  if (tokenFile === undefined) return process.env['COTERIE_TOKEN'];
-  try {
-    const token = textOfFile(tokenFile).trim();
-    if (token === '') note(`--token-file: ${tokenFile} is empty`);
-    return token;
-  } catch (error) {
-    throw usage(`--token-file: ${(error as Error).message}`);
-  }
 };
 
 export const scopeOption = (): Option =>
@@ -353,50 +253,4 @@ export const write = async (flags: DataFlags, applying: Promise<Applied>): Promi
     process.stdout.write(
       `${outcome}: on ${acks.join(', ')}; on disk ${durable.join(', ') || '-'}${version === undefined ? '' : `; version ${version}`}\n`,
     );
-};
-
-export const failure = (error: CoterieError, flags: ConnectionFlags): CommandFailure => {
-  const { code, message, outcome, retryable, details } = error;
-  const list = (name: string) => (Array.isArray(details[name]) ? details[name] : []);
-  const missing = list('missing');
-  if (flags.json === true) {
-    const [acks, durable] = [list('acks'), list('durable')];
-    print({ outcome, acks, durable, missing, context: '', code, message, retryable });
-  }
-  const refused = usageCodes.has(code) ? EXIT.usage : EXIT.refused;
-  const more =
-    // The message about a strong key names them already.
-    missing.length > 0 && details['strong'] !== true
-      ? `missing: ${missing.join(', ')}`
-      : adviceOn(error, flags);
-  const text = 'ttl' in flags ? message.replace(/^ttlMs:/, '--ttl in ms:') : message;
-  return new CommandFailure(
-    `${code} (${outcome}): ${text}${more === undefined ? '' : `; ${more}`}`,
-    outcome === 'unknown' ? EXIT.unknown : refused,
-  );
-};
-
-const adviceOn = ({ code }: CoterieError, flags: ConnectionFlags): string | undefined =>
-  code === 'UNREACHABLE' && urlsOf(flags).join() === DEFAULT_URL
-    ? 'start a node, or give the address of a running one, such as --url ws://127.0.0.1:7401'
-    : undefined;
-
-/** Mistakes in the command itself. */
-const usageCodes = new Set<string>([
-  'KEY_EMPTY',
-  'KEY_TOO_LONG',
-  'BAD_RANGE',
-  'BAD_CURSOR',
-  'VALUE_TOO_LARGE',
-  'BAD_ARGUMENT',
-  'BAD_QUORUM',
-  'BAD_TIMEOUT',
-  'BAD_CONTEXT',
-  'CONTEXT_KEY_MISMATCH',
-]);
-
-export const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
-
-export const print = (value: unknown): void => {
-  process.stdout.write(`${printable(JSON.stringify(value))}\n`);
 };

@@ -1,18 +1,11 @@
 /** `coterie delete`: its flags, and the delete of one key. */
 import type { Command } from 'commander';
 import type { Client, CoterieError, KeyInput } from '../../client/index.ts';
+import { withClient, withConnection } from '../shared/connection.ts';
 import { usage } from '../shared/exit.ts';
 import { keyOrRowFrom, keyPrintedAs, keyText } from '../shared/key-input.ts';
 import { note } from '../shared/terminal.ts';
-import {
-  isGroup,
-  putOptions,
-  takenAsTyped,
-  withClient,
-  withConnection,
-  write,
-  writeOptions,
-} from './data.ts';
+import { isGroup, putOptions, takenAsTyped, write, writeOptions } from './data.ts';
 import type { DataFlags } from './data.ts';
 import { deletePrefixes } from './delete-prefixes.ts';
 import type { DeleteFlags } from './delete-prefixes.ts';

@@ -2,12 +2,13 @@
 import type { Command } from 'commander';
 import { plainValuesOf } from '../../client/api/expiry.ts';
 import type { Client, KeyInput } from '../../client/index.ts';
+import { withClient, withConnection } from '../shared/connection.ts';
+import type { ConnectionFlags } from '../shared/connection.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
 import { durationIn } from '../shared/flag-values.ts';
 import { keyOrRowFrom, keyText, withKeyOrRow } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
-import { print, withClient, withConnection } from './data.ts';
-import type { ConnectionFlags } from './data.ts';
+import { print } from '../shared/terminal.ts';
 
 type ExpiryFlags = ConnectionFlags & KeyFlags;
 

@@ -3,13 +3,13 @@ import { once } from 'node:events';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { Client, CoterieError, Lease } from '../../client/index.ts';
+import { withClient, withConnection } from '../shared/connection.ts';
+import type { ConnectionFlags } from '../shared/connection.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
 import { requireUnits } from '../shared/flag-values.ts';
 import { keyOrRowFrom, keyText, withKeyOrRow } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { note } from '../shared/terminal.ts';
-import { withClient, withConnection } from './data.ts';
-import type { ConnectionFlags } from './data.ts';
 import { startProcessGroup } from './process-group.ts';
 
 type LeaseFlags = ConnectionFlags & KeyFlags & { readonly ttl: number; readonly wait?: number };

@@ -6,8 +6,8 @@ import { floatIn, textOfFloat } from '../../core/datatypes/floats.ts';
 import { CommandFailure, EXIT, integer } from '../shared/exit.ts';
 import { requireUnits } from '../shared/flag-values.ts';
 import { keyFrom } from '../shared/key-input.ts';
+import { print } from '../shared/terminal.ts';
 import { collectionAsJson, collectionAsLines, numberAsJson } from './content-text.ts';
-import { print } from './data.ts';
 import {
   addListCommand,
   allFrom,

@@ -3,13 +3,14 @@ import { once } from 'node:events';
 import type { Command } from 'commander';
 import { showSortKey } from '../../client/datatypes/sort-key-text.ts';
 import type { Client, Row } from '../../client/index.ts';
+import { withClient, withConnection } from '../shared/connection.ts';
+import type { ConnectionFlags } from '../shared/connection.ts';
 import { integer, usage } from '../shared/exit.ts';
 import { keyFrom, sortFrom, sortText, withGroup } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
-import { note, utf8Of } from '../shared/terminal.ts';
+import { base64, note, print, utf8Of } from '../shared/terminal.ts';
 import { collectionAsLine, collectionOf, valueAsLine } from './content-text.ts';
-import { base64, print, valuesAsJson, withClient, withConnection } from './data.ts';
-import type { ConnectionFlags } from './data.ts';
+import { valuesAsJson } from './data.ts';
 
 /** The flags that `withBounds` adds. */
 export type BoundFlags = KeyFlags & {

@@ -6,13 +6,13 @@ import { INTERNALS } from '../../client/api/internals.ts';
 import { scan as scanKeys } from '../../client/api/scan.ts';
 import type { Client, ScanOptions } from '../../client/index.ts';
 import { byteString, bytesOfString, keyOfBytes, showKey } from '../../core/base/ids.ts';
+import { withClient, withConnection } from '../shared/connection.ts';
+import type { ConnectionFlags } from '../shared/connection.ts';
 import { integer, usage } from '../shared/exit.ts';
 import { checkHasGroups, keyFrom, withDatabase, withKey } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { Progress } from '../shared/progress.ts';
-import { note, utf8Of } from '../shared/terminal.ts';
-import { base64, print, withClient, withConnection } from './data.ts';
-import type { ConnectionFlags } from './data.ts';
+import { base64, note, print, utf8Of } from '../shared/terminal.ts';
 
 type ScanFlags = ConnectionFlags &
   KeyFlags & {

@@ -2,12 +2,14 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { HandleOptions } from '../../client/index.ts';
+import { withClient, withConnection } from '../shared/connection.ts';
+import type { ConnectionFlags } from '../shared/connection.ts';
 import { integer, usage } from '../shared/exit.ts';
 import { requireUnits } from '../shared/flag-values.ts';
 import { keyOrRowFrom, withKeyOrRow } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
-import { print, scopeOption, withClient, withConnection } from './data.ts';
-import type { ConnectionFlags } from './data.ts';
+import { print } from '../shared/terminal.ts';
+import { scopeOption } from './data.ts';
 
 type SetFlags = ConnectionFlags &
   KeyFlags &

@@ -11,9 +11,9 @@ import * as library from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
 import { Values } from '../../client/calls/values.ts';
 import { Row } from '../../client/api/ranges.ts';
+import { withClient, withConnection } from '../shared/connection.ts';
+import type { ConnectionFlags } from '../shared/connection.ts';
 import { utf8Of } from '../shared/terminal.ts';
-import { withClient, withConnection } from './data.ts';
-import type { ConnectionFlags } from './data.ts';
 import { showBytes } from '../../core/base/ids.ts';
 
 type ShellFlags = ConnectionFlags & { readonly history?: string };

@@ -3,13 +3,14 @@ import type { Command } from 'commander';
 import { wrongType } from '../../client/calls/values.ts';
 import { bytes } from '../../client/index.ts';
 import type { Client, Codec, HandleOptions, KeyInput } from '../../client/index.ts';
+import { withClient, withConnection } from '../shared/connection.ts';
+import type { ConnectionFlags } from '../shared/connection.ts';
 import { integer, usage } from '../shared/exit.ts';
 import { timeToLive } from '../shared/flag-values.ts';
 import { keyFrom, keyOrRowFrom, withKeyOrRow } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
-import { utf8Of, writeValue } from '../shared/terminal.ts';
-import { base64, print, printRead, scopeOption, withClient, withConnection } from './data.ts';
-import type { ConnectionFlags } from './data.ts';
+import { base64, print, utf8Of, writeValue } from '../shared/terminal.ts';
+import { printRead, scopeOption } from './data.ts';
 
 export type TypedFlags = ConnectionFlags &
   KeyFlags &

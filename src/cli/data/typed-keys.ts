@@ -3,7 +3,7 @@ import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
 import { keyFrom } from '../shared/key-input.ts';
-import { print } from './data.ts';
+import { print } from '../shared/terminal.ts';
 import { addSetValueCommand } from './set-value.ts';
 import {
   addListCommand,

@@ -2,6 +2,8 @@
 import { once } from 'node:events';
 import type { Command } from 'commander';
 import type { Client, GetOptions, Values } from '../../client/index.ts';
+import { withClient, withConnection } from '../shared/connection.ts';
+import type { ConnectionFlags } from '../shared/connection.ts';
 import { integer, usage } from '../shared/exit.ts';
 import {
   checkHasGroups,
@@ -10,10 +12,9 @@ import {
   sortText,
   withKeyOrRow,
 } from '../shared/key-input.ts';
-import { note } from '../shared/terminal.ts';
+import { note, print } from '../shared/terminal.ts';
 import { collectionAsLine, collectionOf, valueAsLine } from './content-text.ts';
-import { print, valuesAsJson, withClient, withConnection } from './data.ts';
-import type { ConnectionFlags } from './data.ts';
+import { valuesAsJson } from './data.ts';
 import { boundsFrom, rowAsJson, withBounds } from './range.ts';
 import type { BoundFlags } from './range.ts';
 import { onStopSignals } from '../shared/signals.ts';

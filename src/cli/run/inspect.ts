@@ -4,10 +4,10 @@ import { Option } from 'commander';
 import type { Command } from 'commander';
 import { textOfFile } from '../../adapters/text-file.ts';
 import { serveRecording } from '../../server/admin.ts';
-import { tokenOf } from '../data/data.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { runBridge } from './stately-bridge.ts';
 import type { Bridge } from './stately-bridge.ts';
+import { tokenOf } from '../shared/connection.ts';
 import { onStopSignals } from '../shared/signals.ts';
 
 type Flags = {

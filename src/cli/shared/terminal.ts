@@ -30,3 +30,10 @@ export const withoutPasswords = (message: string): string =>
 export const note = (message: string): void => {
   process.stderr.write(`coterie: ${printable(withoutPasswords(message))}\n`);
 };
+
+export const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
+
+/** Prints `value` as one line of JSON. */
+export const print = (value: unknown): void => {
+  process.stdout.write(`${printable(JSON.stringify(value))}\n`);
+};

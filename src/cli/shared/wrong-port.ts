@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { usage } from '../shared/exit.ts';
+import { usage } from './exit.ts';
 
 const PROBE_MS = 1000;
 
@@ -17,7 +17,7 @@ export const refuseRedisAddress = (urls: string): void => {
   if (address !== undefined) throw wrongPort(address);
 };
 
-/** An older Redis port hangs up on a WebSocket handshake, but so does a port with TLS: a PING tells which. */
+/** Redis itself hangs up on a WebSocket handshake, but so does a port with TLS: a PING tells which. */
 export const refuseRedisPort = async (
   urls: readonly string[],
   { message }: Error,
