@@ -9,6 +9,8 @@ const statuses = suite('the status of 300 nodes');
 
 const IDS = Array.from({ length: 300 }, (_, i) => `n${i + 1}`);
 
+const uses = { rowCache: 0, segmentCache: 0, writeBuffer: 0, writeLog: 0, peers: 0, clients: 0 };
+
 const viewOf = (node, isDown) => ({
   node,
   nodes: IDS.map((id) => ({
@@ -21,7 +23,17 @@ const viewOf = (node, isDown) => ({
     hints: 0,
     address: `ws://${id}:1`,
   })),
+  n: 3,
+  quorums: { r: 2, w: 2 },
+  sites: [{ name: 'default' }],
+  strong: [],
+  aside: [],
+  behind: [],
+  tlsRefusals: [],
+  watches: { open: 0, lost: 0 },
+  memory: { budgetBytes: 0, residentBytes: 9, uses, clientsBytesMax: 8, cuts: 0 },
   notes: [],
+  notesByCode: {},
   admission: { tasks: [] },
   reaping: {},
 });
@@ -56,10 +68,8 @@ statuses('does not call requests fast below the figures of a slow minute', () =>
 });
 
 statuses('shows internals to a terminal only when they matter', () => {
-  const uses = { rowCache: 0, segmentCache: 0, writeBuffer: 0, writeLog: 0, peers: 0, clients: 0 };
   const healthy = {
     ...viewOf('n1', () => false),
-    memory: { budgetBytes: 0, residentBytes: 9, uses, clientsBytesMax: 8, cuts: 0 },
     admission: { tasks: [], pressure: 'pressed' },
     reaping: { candidates: 5, blockedBy: 'n2 is down', blockedForMs: 1000 },
     incomplete: 0,
@@ -75,10 +85,10 @@ statuses('shows internals to a terminal only when they matter', () => {
   assert.deepEqual(shown({ reaping: { ...healthy.reaping, blockedForMs: 60_000 } }), ['cleanup']);
 });
 
-statuses('names versions that differ, and takes none for 0.1.0', () => {
-  const views = [{ node: 'n1', version: '0.2.0' }, { node: 'n2' }, { node: 'n3' }];
+statuses('names versions that differ', () => {
+  const views = ['0.9.0', '0.8.0', '0.8.0'].map((version, at) => ({ node: IDS[at], version }));
   assert.deepEqual(versionNotes(views), [
-    'the nodes run different versions: 0.2.0 (n1), 0.1.0 (n2 and n3)',
+    'the nodes run different versions: 0.9.0 (n1), 0.8.0 (n2 and n3)',
   ]);
   assert.deepEqual(versionNotes(views.slice(1)), []);
 });

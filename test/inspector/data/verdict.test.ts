@@ -21,6 +21,9 @@ const report = (node, { down = '', siteOf = (id) => id[0], ...fields } = {}) => 
     n: 3,
     quorums: { w: 2 },
     notes: [],
+    notesByCode: {},
+    aside: [],
+    tlsRefusals: [],
     siteLinks: [],
     ...fields,
   };
@@ -30,6 +33,11 @@ const said = (...reports) => {
   const { headline, findings } = verdictOf(reports[0], reports);
   return [headline, ...findings.map((finding) => finding.split(/[:.] /)[0])];
 };
+/** The fields of a status that has one note for each code. */
+const noted = (byCode) => ({
+  notes: Object.values(byCode),
+  notesByCode: Object.fromEntries(Object.entries(byCode).map(([code, note]) => [code, [note]])),
+});
 const refusal = (node, peer) => `ws://${peer} and ${node} refuse each other: give all nodes`;
 
 verdicts('a healthy cluster needs nothing', () => {
@@ -54,15 +62,24 @@ verdicts('what only other nodes know is told too, each thing once', () => {
 });
 
 verdicts('that reaping waits is told once, though each node has its own figures', () => {
-  const reports = ['a1', 'a2'].map((id) => report(id, { notes: [`reaping waits on ${id}`] }));
+  const reports = ['a1', 'a2'].map((id) =>
+    report(id, noted({ 'purging-blocked': `reaping waits on ${id}` })),
+  );
   assert.deepEqual(said(...reports).slice(1), ['reaping waits on a1']);
 });
 
 verdicts('a wrong secret is one finding and comes first, whichever nodes are asked', () => {
   const [a1, a2] = ['a1', 'a2'].map((id) =>
-    inOneSite(id, { down: 'b1', notes: ['reaping waits', refusal(id, 'b1')] }),
+    inOneSite(id, {
+      down: 'b1',
+      ...noted({ 'purging-blocked': 'reaping waits', 'peer-refused': refusal(id, 'b1') }),
+    }),
   );
-  const b1 = inOneSite('b1', { down: 'a1 a2', shutOut: true, notes: [refusal('b1', 'seed')] });
+  const b1 = inOneSite('b1', {
+    down: 'a1 a2',
+    shutOut: true,
+    ...noted({ 'peer-refused': refusal('b1', 'seed') }),
+  });
   for (const reports of [[a1], [a1, a2], [a1, a2, b1], [b1, a1, a2]]) {
     assert.deepEqual(said(...reports), [
       '2 of 3 up, credentials do not match, 2 issues',
@@ -90,7 +107,10 @@ verdicts('writes need W nodes of the site that are reachable and not full', () =
 
 verdicts('full disks come before the warnings of other nodes', () => {
   const full = (id, limit) =>
-    inOneSite(id, { diskFull: true, notes: [`the ${limit} of ${id} is full: it takes no writes`] });
+    inOneSite(id, {
+      diskFull: true,
+      ...noted({ 'disk-full': `the ${limit} of ${id} is full: it takes no writes` }),
+    });
   const a1 = inOneSite('a1', { notes: ['a1 was overloaded'] });
   assert.deepEqual(said(a1, full('a2', 'disk'), full('b1', 'address space')), [
     '3 of 3 up, a1 accepts no writes, 3 issues',
