@@ -50,6 +50,8 @@ const blocksOf = async (guide: string, givenPorts: Record<string, string>): Prom
   return [...text.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block]) =>
     block
       .replaceAll('10.0.0.', '127.0.0.')
+      // The guide's own cluster, which holds a key, stands in for the new one that it asks for.
+      .replace('coterie restore ', 'coterie restore --yes ')
       .replaceAll(PORT, (port) => ports[port])
       .replaceAll(/\/etc\/coterie\/|\/var\/lib\//g, './'),
   );

@@ -88,7 +88,7 @@ forwarded('a backup is complete, whatever the advertised addresses lead to', asy
 });
 
 forwarded('a restore merges all records', async () => {
-  assert.match(await succeeds(['restore', folder], other.url), /^40 records merged/);
+  assert.match(await succeeds(['restore', folder, '--yes'], other.url), /^40 records merged/);
   for (const key of KEYS) assert.equal((await other.nodes[0]!.client().get(key)).text(), key);
   assert.match(await succeeds(['restore', folder, '--yes']), /^40 records merged/);
 });
