@@ -56,11 +56,11 @@ export const portWith = ({
     isCatchingUp: () => time.nowMs < stalledAt.at(-1) + 100,
   };
   const stages = new Stages(clock, { log: assert.fail });
-  const router = { isFull: () => asked.length >= capacity, blockingReads: () => 0 };
-  const line = new WaitingLine({ clock, stages, turns, router, nursery: { refused() {} } });
+  const load = { isFull: () => asked.length >= capacity, blockingReads: () => 0 };
+  const line = new WaitingLine({ clock, stages, turns, load, nursery: { refused() {} } });
   const throttled = (request, reply, deadline) => {
     if (line.takes(request, reply, deadline, throttled)) return;
-    if (router.isFull()) reply({ type: 'failed', code: 'OVERLOADED', details: {} });
+    if (load.isFull()) reply({ type: 'failed', code: 'OVERLOADED', details: {} });
     else handle(request, reply, deadline);
   };
   const activity = activityOn(clock, { config: whole });

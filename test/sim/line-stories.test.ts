@@ -101,7 +101,7 @@ const besideFlood = (connectionAt, other, everyMs, floodedKey) => {
     clock,
     stages: new Stages(clock, { log: assert.fail }),
     turns: { meter: () => () => true },
-    router: {
+    load: {
       room: 32,
       isFull: () => isFull,
       blockingReads: () => 0,

@@ -3,6 +3,7 @@ import { CoordinatorPorts } from '../requests/coordinator/coordinator-ports.ts';
 import { ForwardedRequests } from '../requests/coordinator/forwarded-requests.ts';
 import { Ranges } from '../requests/coordinator/ranges.ts';
 import { ReadRepairs } from '../requests/coordinator/read-repairs.ts';
+import { RequestLoad } from '../requests/coordinator/request-load.ts';
 import { Router } from '../requests/coordinator/router.ts';
 import { WaitingLine } from '../requests/coordinator/waiting-line.ts';
 import type { ClusterComponents } from './compose-cluster.ts';
@@ -16,6 +17,7 @@ export type RoutingComponents = {
   readonly readRepairs: ReadRepairs;
   readonly forwarded: ForwardedRequests;
   readonly coordinators: CoordinatorPorts;
+  readonly load: RequestLoad;
   readonly router: Router;
   readonly line: WaitingLine;
   readonly ranges: Ranges;
@@ -39,7 +41,7 @@ export const composeRouting = (
 ): RoutingComponents => {
   const { self, config, clock, trace, stages, prefixDefaults, ring, deadlines, peers } =
     dependencies;
-  const { replica, store, witness, nursery, admission, rounds, send, sites, relay } = dependencies;
+  const { replica, store, witness, nursery, rounds, send, sites, relay } = dependencies;
   const readRepairs = new ReadRepairs(clock, config);
   const coordinators = new CoordinatorPorts({
     self,
@@ -59,6 +61,7 @@ export const composeRouting = (
       }
     },
   });
+  const load = new RequestLoad({ ...dependencies, busyMs, ports: coordinators });
   const router: Router = new Router({
     self,
     clock,
@@ -75,17 +78,17 @@ export const composeRouting = (
     sites,
     nursery,
     stages,
-    admission,
+    load,
     prefixDefaults,
-    busyMs,
     ports: coordinators,
   });
-  const line = new WaitingLine({ ...dependencies, router });
+  const line = new WaitingLine({ ...dependencies, load });
   nursery.onRoom = line.advanceSoon;
   return {
     readRepairs,
     forwarded: new ForwardedRequests(deadlines),
     coordinators,
+    load,
     router,
     line,
     ranges: new Ranges({ ...dependencies, coordinators }),

@@ -12,6 +12,7 @@ import { counter } from '../../runtime/telemetry/metric-kinds.ts';
 import { defaultsOf } from './prefix-defaults.ts';
 import type { PrefixDefaults } from './prefix-defaults.ts';
 import { failed } from './refusals.ts';
+import type { RequestLoad } from './request-load.ts';
 import type { Router } from './router.ts';
 import type { WaitingLine } from './waiting-line.ts';
 
@@ -21,6 +22,7 @@ export type ClientHedgesDependencies = {
   readonly ring: RingView;
   readonly prefixDefaults: PrefixDefaults;
   readonly router: Router;
+  readonly load: RequestLoad;
   readonly line: WaitingLine;
 };
 
@@ -55,12 +57,12 @@ export class ClientHedges {
   }
 
   #objectionTo(request: GetRequest | PutRequest): string | undefined {
-    const { self, config, ring, prefixDefaults, router, line } = this.#dependencies;
+    const { self, config, ring, prefixDefaults, router, load, line } = this.#dependencies;
     const { type, key } = request;
     if (!router.hedges.isOn) return 'hedgesPercentMax is 0';
-    const mustQueue = line.size > 0 || router.isBusy;
-    if (mustQueue || (type === 'get' && router.blockingReads(key) > 0)) return 'this node is busy';
-    if (type === 'put' && router.isHot(key)) return 'the key is hot';
+    const mustQueue = line.size > 0 || load.isBusy;
+    if (mustQueue || (type === 'get' && load.blockingReads(key) > 0)) return 'this node is busy';
+    if (type === 'put' && load.isHot(key)) return 'the key is hot';
     const owners = ring.ownersOf(key);
     if (!owners.includes(self)) return 'this node does not own the key';
     const usual = { r: config.defaultR, w: config.defaultW, ...defaultsOf(prefixDefaults, key) };

@@ -12,6 +12,7 @@ import { DEFAULT_CONFIG } from '../../../../src/node/runtime/config/config.ts';
 import { CoordinatorPorts } from '../../../../src/node/requests/coordinator/coordinator-ports.ts';
 import { Crowds } from '../../../../src/node/requests/coordinator/crowds.ts';
 import type { Birth } from '../../../../src/node/requests/coordinator/nursery.ts';
+import { RequestLoad } from '../../../../src/node/requests/coordinator/request-load.ts';
 import { Router } from '../../../../src/node/requests/coordinator/router.ts';
 import type { RouterParts } from '../../../../src/node/requests/coordinator/router.ts';
 import { LifeClock, WorldClock } from '../../../../src/sim/runtime/clock.ts';
@@ -28,6 +29,8 @@ const ONE_SITE = {
 };
 
 const DEADLINE = new Deadline({ nowMs: () => 0, stalls: () => 0 }, 1000);
+
+const routerOf = (parts) => new Router({ ...parts, load: new RequestLoad(parts) });
 
 const routers = suite('the way of a put');
 
@@ -62,7 +65,7 @@ routers('one that was handed on is taken once, though its message comes twice', 
 routers('nor is it handed on again, though this node is no owner either', () => {
   const [self, a, b] = ['s', 'a', 'b'].map(nodeId) as [NodeId, NodeId, NodeId];
   const born: unknown[] = [];
-  const router = new Router({
+  const router = routerOf({
     ...{
       self,
       clock: new LifeClock(new WorldClock()),
@@ -101,7 +104,7 @@ routers('nor is it handed on again, though this node is no owner either', () => 
 
 routers('a strict put that names no disks wants as many as acks, and is no bad quorum', () => {
   const [a, b, c] = ['a', 'b', 'c'].map(nodeId);
-  const router = new Router({
+  const router = routerOf({
     ...{
       clock: new LifeClock(new WorldClock()),
       config: DEFAULT_CONFIG,
@@ -158,7 +161,7 @@ routers('a coordinator that crashes may have written a put, but never a get', ()
   ]) {
     const bear = (_request: number, birth: Birth) => birth.onCrash(new Error('broken'));
     const replies = new Replies({ nextRequest: () => 1, bear, answer });
-    const router = new Router({
+    const router = routerOf({
       ...{ self, clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG },
       ...{
         prefixDefaults: [],
@@ -198,7 +201,7 @@ routers('a put that reads first is refused if it cannot, or has lost its place m
     ...{ isFull: false, alive: 7, upcoming: 1, refused: () => undefined },
   };
   let read: (reply: GetReply) => void = () => assert.fail('nothing was read');
-  const router = new Router({
+  const router = routerOf({
     ...{ self, clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG, nursery },
     ...{
       prefixDefaults: [],
