@@ -1,7 +1,7 @@
 /**
  * Forwards a put from a node that does not own the key (paper § 4.5), or takes no writes now, to an
- * owner, and to the next one if that stays silent or is overloaded. The put keeps its id, so it
- * never becomes two siblings.
+ * owner, and to the next one if that stays silent or is overloaded. An ordered put (RULES T11) goes
+ * to the node that orders its key first. The put keeps its id, so it never becomes two siblings.
  *
  *   awaiting ──forwarded──▶ done (its reply)
  *    │   ▲ │
@@ -31,7 +31,7 @@ export type ForwardInput = {
   readonly put: PutCommand;
   /** Nodes that may coordinate the put, best first; at least one. */
   readonly coordinators: readonly NodeId[];
-  /** The node that orders this delete (RULES T11). It is not passed over for being busy. */
+  /** The node that orders this put (RULES T11). It is not passed over for being busy. */
   readonly applier?: NodeId | undefined;
   readonly ports: ForwardPorts;
   /** How long one coordinator may be silent before the next is tried, ms. */

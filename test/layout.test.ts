@@ -44,7 +44,7 @@ const ORDER = {
   'node/runtime': 'config turns telemetry capability ring',
   'node/storage': 'rows meta log collections indexes store',
   'node/cluster': 'peers membership failure-detector readiness',
-  'node/requests': 'replica background coordinator memory',
+  'node/requests': 'replica background ordering coordinator memory',
   'node/repair': 'streaming segments anti-entropy transfer handoff scrub reap',
   'node/features': 'sites operations strong watch pubsub',
   'node/clients': 'client-api admin backup',

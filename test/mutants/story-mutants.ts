@@ -644,8 +644,50 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // The seeds' clients send single requests, and none of the library's calls that take several.
   {
     name: 'a delete of a typed string that any owner coordinates (T11)',
-    changes: [['src/node/requests/coordinator/ordered-deletes', 'applier === self ||', 'true ||']],
-    story: ['test/client/api/pairs', 'modify beside delete'],
+    changes: [['src/node/requests/coordinator/ordered-puts', 'contexts.length > 0', 'false']],
+    story: ['test/sim/ordering-stories', 'a delete with a context is ordered'],
+  },
+  {
+    name: 'a conditional put that any owner decides (T11)',
+    changes: [['src/node/requests/coordinator/ordered-puts', 'onlyIf !== undefined ||', '']],
+    story: ['test/sim/ordering-seeds', 'seed 1 is'],
+  },
+  {
+    name: 'a delete that does not depend on its read (T11)',
+    changes: [['src/client/api/updater', 'CHECKED_SHARE = ', 'CHECKED_SHARE = 0 * ']],
+    story: ['test/sim/ordering-stories', 'take effect one at a time on 3'],
+  },
+  {
+    name: 'an ifAbsent put that leaves the delete before it (A12)',
+    changes: [['src/node/requests/replica/replica', 'replacesAll ? ', 'false ? ']],
+    story: ['test/sim/ordering-stories', 'from a slow clock'],
+  },
+  {
+    name: 'a burst of conditional puts that all go to their orderer (A12)',
+    changes: [
+      ['src/node/requests/coordinator/condition-checks', 'waiters === undefined ||', 'true ||'],
+    ],
+    story: ['test/sim/ordering-stories', 'a burst of 600 ifAbsent puts on 5'],
+  },
+  {
+    name: 'conditional puts that do not wait for a node that takes its keys back (D3)',
+    changes: [['src/node/requests/coordinator/ordered-puts', 'isPatient && (', 'false && (']],
+    story: ['test/sim/ordering-stories', 'while a node steps aside'],
+  },
+  {
+    name: 'a new orderer that does not ask the previous one (D9)',
+    changes: [['src/node/requests/ordering/handovers', 'this.#ask(claims);', '']],
+    story: ['test/sim/handover-stories', 'no number twice in a join'],
+  },
+  {
+    name: 'a previous orderer that does not pass writes on (D9)',
+    changes: [['src/node/requests/ordering/handovers', 'return mayPass &&', 'return false &&']],
+    story: ['test/sim/handover-stories', 'no number twice in a leave'],
+  },
+  {
+    name: 'conditional puts that do not wait for a handover (D9)',
+    changes: [['src/node/requests/coordinator/ordered-puts', 'isHere && isServing &&', 'false &&']],
+    story: ['test/sim/handover-stories', 'a condition has one winner in a join'],
   },
   {
     name: 'a touch of a session that is skipped for a read during a write',

@@ -47,6 +47,17 @@ export const isConflict = (error: unknown): boolean => {
   return code === 'CONDITION_NOT_MET' && outcome === 'refused';
 };
 
+/** Whether a write's condition failed. A copy at a silent node may still be applied (RULES A12). */
+export const isUnmet = (error: unknown): error is CoterieError =>
+  error instanceof CoterieError && error.code === 'CONDITION_NOT_MET';
+
+/** The error of a call that has made an earlier write with an unknown outcome. */
+export const asUnknown = (error: unknown): unknown => {
+  if (!(error instanceof CoterieError)) return error;
+  const { code, message, details, cause } = error;
+  return new CoterieError(code, message, { ...details, outcome: 'unknown' }, cause);
+};
+
 /** Undefined leaves it to the defaults of the key's prefix. */
 export const modeOf = (lastWriteWins: boolean | undefined): GetRequest['mode'] =>
   lastWriteWins === undefined ? undefined : lastWriteWins ? 'last-write-wins' : 'causal';

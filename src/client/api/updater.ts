@@ -19,6 +19,7 @@ import { isThenable } from '../../core/base/realms.ts';
 import { bytesOf } from '../calls/inputs.ts';
 import type { ValueInput } from '../calls/inputs.ts';
 import type { Applied, Merge, UpdateOptions } from '../calls/options.ts';
+import type { Values } from '../calls/values.ts';
 import { decoding } from '../datatypes/codecs.ts';
 import { isDegradable, mergedState } from '../datatypes/mergeable.ts';
 import type { AnyMergeable } from '../datatypes/mergeable.ts';
@@ -27,7 +28,7 @@ import { jitteredMs } from '../transport/operation.ts';
 import type { Executor, Timed } from './executor.ts';
 import { pause } from './pause.ts';
 import type { Reader } from './reader.ts';
-import { isConflict, keepingExpiryOf } from './requests.ts';
+import { asUnknown, isConflict, isUnmet, keepingExpiryOf } from './requests.ts';
 import type { Writer } from './writer.ts';
 
 export type Update = {
@@ -47,6 +48,10 @@ type Turn = Pick<Update, 'key' | 'options'> & {
 
 /** As many requests for one key as a busy node lets wait. */
 const AT_ONCE = 8;
+/** A delete is conditional for this share of its time, so that a busy key cannot starve it. */
+const CHECKED_SHARE = 0.25;
+/** A delete removes all typed content anyway, so a key that is often `set` need not delay it. */
+const TYPED_CONFLICTS_MAX = 3;
 /** Only a refused write starts another round. */
 const ROUNDS_MAX = 10;
 /** Longer pauses than those of this round would let newer updates of a strong key always go first. */
@@ -73,16 +78,40 @@ export class Updater {
     return this.inTurn(update, () => this.#once(update));
   }
 
-  /** Deletes what it reads. Of many deletes at once each leaves a sibling, too, if only a tombstone. */
+  /**
+   * Deletes what it reads. Of many deletes at once each leaves a sibling, too, if only a tombstone.
+   * A write since the read, such as a renewal, would outlive the delete, so at first the delete is conditional, and
+   * starts over if the key has changed (RULES T11).
+   */
   delete(turn: Turn): Promise<Applied> {
     const { key, options } = turn;
-    return this.inTurn(turn, async () => {
-      const read = await this.#reader
-        .readFirst(key, { ...options, typed: true })
-        .catch(unlessDamaged);
-      // A strong key is deleted whatever it holds by then.
-      const context = read?.version === undefined || options.ifContext ? read?.context : undefined;
-      return this.#writer.write(key, 'tombstone', { ...options, context });
+    const { clock } = this.#executor;
+    const nowMs = clock.monotonicMs();
+    const checksUntilMs = nowMs + (options.deadlineMs - nowMs) * CHECKED_SHARE;
+    let mayBeApplied = false;
+    let typedConflicts = 0;
+    const once = async (): Promise<Applied> => {
+      for (;;) {
+        const read = await this.#reader
+          .readFirst(key, { ...options, typed: true })
+          .catch(unlessDamaged);
+        // A strong key is deleted whatever it holds by then.
+        const context =
+          read?.version === undefined || options.ifContext ? read?.context : undefined;
+        const isChecked =
+          clock.monotonicMs() < checksUntilMs && typedConflicts < TYPED_CONFLICTS_MAX;
+        const condition = isChecked ? conditionOn(read, options) : undefined;
+        try {
+          return await this.#writer.write(key, 'tombstone', { ...options, context, ...condition });
+        } catch (error) {
+          if (condition === undefined || !isUnmet(error)) throw error;
+          mayBeApplied ||= error.outcome === 'unknown';
+          if (error.details['typed'] === true) typedConflicts += 1;
+        }
+      }
+    };
+    return this.inTurn(turn, once).catch((error: unknown) => {
+      throw mayBeApplied ? asUnknown(error) : error;
     });
   }
 
@@ -92,6 +121,8 @@ export class Updater {
     const { clock, random, events } = this.#executor;
     const hasTimeout = options.timeoutMs !== undefined || this.#executor.hasOwnTimeout;
     let conflicts = 0;
+    // A renewal may be repeated even if its refusal has an unknown outcome.
+    const isLost = kind === 'expire' ? isUnmet : isConflict;
     for (let round = 1; ; round++) {
       let pauseMs: number;
       await this.#enter(turn);
@@ -102,7 +133,7 @@ export class Updater {
       try {
         return await once();
       } catch (error) {
-        if (kind && isConflict(error)) round = Math.min(round, STRONG_BACKOFF_ROUND);
+        if (kind && isLost(error)) round = Math.min(round, STRONG_BACKOFF_ROUND);
         else if (this.#executor.isStrong(key) && isConflict(error)) {
           round = Math.min(round, STRONG_BACKOFF_ROUND);
           if (++conflicts % STARVED_CONFLICTS === 0) {
@@ -113,8 +144,7 @@ export class Updater {
         if (error instanceof CoterieError && error.details['strong']) {
           for (const begin of this.#lineOf(key).waiting) begin();
         }
-        if (round >= ROUNDS_MAX || !(kind ? isConflict(error) : mayHelp(error, options)))
-          throw error;
+        if (round >= ROUNDS_MAX || !(kind ? isLost(error) : mayHelp(error, options))) throw error;
         pauseMs = jitteredMs(random, round);
         if (kind && clock.monotonicMs() + pauseMs >= options.deadlineMs) throw error;
       } finally {
@@ -229,6 +259,20 @@ export const mergedOf = (siblings: readonly Uint8Array[], merge: Merge): Uint8Ar
 /** Whether the write neither depends on what its read missed, nor replaces it (RULES A13). */
 const mayDegrade = ({ merge, options: { ifAbsent, ifContext, lastWriteWins } }: Update): boolean =>
   isDegradable(merge) && !ifAbsent && !ifContext && !lastWriteWins;
+
+/**
+ * The condition under which a delete follows `read`. There is none for a strong key, a counter or a
+ * collection, nor beside the caller's own. A node checks it with its usual R, which R = 1 must not need.
+ */
+const conditionOn = (
+  read: Values | undefined,
+  { ifAbsent, ifContext, r }: UpdateOptions,
+): Pick<UpdateOptions, 'ifAbsent' | 'ifContext'> | undefined => {
+  if (read === undefined || read.version !== undefined || read.content !== undefined) return;
+  if (ifAbsent || ifContext || r === 1) return undefined;
+  // Two deletes of an absent key do not conflict.
+  return read.state === 'found' ? { ifContext: true } : { ifAbsent: true };
+};
 
 /** A key whose only copy is damaged cannot be read, and its delete needs no context. */
 const unlessDamaged = (error: unknown): undefined => {

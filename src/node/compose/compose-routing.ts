@@ -6,6 +6,7 @@ import { ReadRepairs } from '../requests/coordinator/read-repairs.ts';
 import { RequestLoad } from '../requests/coordinator/request-load.ts';
 import { Router } from '../requests/coordinator/router.ts';
 import { WaitingLine } from '../requests/coordinator/waiting-line.ts';
+import { Ordering } from '../requests/ordering/ordering.ts';
 import type { ClusterComponents } from './compose-cluster.ts';
 import type { FeatureComponents } from './compose-features.ts';
 import type { RequestComponents } from './compose-requests.ts';
@@ -18,6 +19,7 @@ export type RoutingComponents = {
   readonly forwarded: ForwardedRequests;
   readonly coordinators: CoordinatorPorts;
   readonly load: RequestLoad;
+  readonly ordering: Ordering;
   readonly router: Router;
   readonly line: WaitingLine;
   readonly ranges: Ranges;
@@ -27,11 +29,11 @@ type Dependencies = Pick<
   RuntimeComponents,
   'self' | 'config' | 'clock' | 'trace' | 'stages' | 'turns' | 'state' | 'prefixDefaults'
 > &
-  Pick<ClusterComponents, 'ring' | 'phases' | 'clocks' | 'deadlines' | 'peers'> &
+  Pick<ClusterComponents, 'ring' | 'phases' | 'clocks' | 'deadlines' | 'peers' | 'announced'> &
   Pick<StorageComponents, 'store' | 'witness'> &
   Pick<
     RequestComponents,
-    'nursery' | 'admission' | 'completeness' | 'replica' | 'rounds' | 'send'
+    'nursery' | 'admission' | 'completeness' | 'replica' | 'rounds' | 'send' | 'nextNumber'
   > &
   Pick<FeatureComponents, 'sites' | 'relay'>;
 
@@ -62,6 +64,7 @@ export const composeRouting = (
     },
   });
   const load = new RequestLoad({ ...dependencies, busyMs, ports: coordinators });
+  const ordering = new Ordering(dependencies);
   const router: Router = new Router({
     self,
     clock,
@@ -79,6 +82,8 @@ export const composeRouting = (
     nursery,
     stages,
     load,
+    ordering,
+    peers,
     prefixDefaults,
     ports: coordinators,
   });
@@ -89,6 +94,7 @@ export const composeRouting = (
     forwarded: new ForwardedRequests(deadlines),
     coordinators,
     load,
+    ordering,
     router,
     line,
     ranges: new Ranges({ ...dependencies, coordinators }),

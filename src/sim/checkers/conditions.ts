@@ -15,7 +15,7 @@ export type ConditionsParts = {
   readonly isSeenByStrict: (write: WriteFate, by: WriteFate) => boolean;
   /** Whether `host` is an owner that has `write` and may answer reads of the key. */
   readonly isHeldBy: (host: Host, write: WriteFate) => boolean;
-  /** Whether `host` owns the key and coordinates its puts itself. */
+  /** Whether `host` orders the key, and so decides its conditional puts itself. */
   readonly coordinates: (host: Host, key: string) => boolean;
 };
 

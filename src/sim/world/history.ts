@@ -166,7 +166,8 @@ export class History {
    * Whether `write` is there or was rightly replaced: it is in the past of what is there, or older
    * than a last-write-wins put that is there or was itself rightly replaced (A8).
    */
-  isAccountedFor(write: WriteFate, there: readonly string[]): boolean {
+  isAccountedFor(write: WriteFate, present: readonly string[]): boolean {
+    const there = this.#withDeletesReplaced(write.key, present);
     if (there.some((name) => this.#knows(name, write))) return true;
     const forgotten = [...(this.#forgotten.get(write.key) ?? [])];
     // Any later write may have dropped an expired one (A2). Where few seen puts are kept, that
@@ -195,6 +196,20 @@ export class History {
       }
     }
     return false;
+  }
+
+  /** Adds the deletes that an `ifAbsent` put may have found, and replaced unasked (A12). */
+  #withDeletesReplaced(key: string, present: readonly string[]): readonly string[] {
+    const known = this.pastOf([...present, ...(this.#forgotten.get(key) ?? []), ...this.#expiredOf(key)]);
+    const ofKey = this.ofKey(key).filter(({ outcome }) => outcome !== 'refused');
+    // A put whose outcome is unknown may have begun at any later time.
+    const untilMs = Math.max(
+      ...ofKey
+        .filter(({ name, onlyIf }) => onlyIf === 'absent' && known.has(name))
+        .map(({ outcome, endedMs }) => (outcome === 'applied' ? endedMs : Infinity)),
+    );
+    const deletes = ofKey.filter(({ kind, startedMs }) => kind === 'delete' && startedMs <= untilMs);
+    return [...present, ...deletes.map(({ name }) => name)];
   }
 
   #expiredOf(key: string): readonly string[] {

@@ -124,11 +124,11 @@ export class CoordinatorPorts {
   readonly forward: ForwardPorts = {
     forward: (request, put, to) => {
       const { deadlines, send } = this.#parts;
-      const { deadline, scope } = put;
+      const { deadline, scope, path } = put;
       if (deadline!.hasPassed) return;
       const timeoutMs = deadline!.leftMs;
       const beginByMs = deadlines.onClockOf(to, timeoutMs);
-      send(to, { type: 'forward', request, put: { ...put, timeoutMs }, scope, beginByMs });
+      send(to, { type: 'forward', request, put: { ...put, timeoutMs }, scope, beginByMs, path });
     },
     reply: (request, reply) => this.putReplies.answer(request, reply),
   };

@@ -15,6 +15,8 @@ import type { Birth } from '../../../../src/node/requests/coordinator/nursery.ts
 import { RequestLoad } from '../../../../src/node/requests/coordinator/request-load.ts';
 import { Router } from '../../../../src/node/requests/coordinator/router.ts';
 import type { RouterParts } from '../../../../src/node/requests/coordinator/router.ts';
+import { Ordering } from '../../../../src/node/requests/ordering/ordering.ts';
+import { NO_RING } from '../../../../src/node/runtime/ring/rings.ts';
 import { LifeClock, WorldClock } from '../../../../src/sim/runtime/clock.ts';
 import type { PutCommand, PutReply } from '../../../../src/wire/peer-messages.ts';
 import { ForwardedRequests } from '../../../../src/node/requests/coordinator/forwarded-requests.ts';
@@ -30,7 +32,17 @@ const ONE_SITE = {
 
 const DEADLINE = new Deadline({ nowMs: () => 0, stalls: () => 0 }, 1000);
 
-const routerOf = (parts) => new Router({ ...parts, load: new RequestLoad(parts) });
+const routerOf = (given) => {
+  const parts = {
+    state: () => 'serving',
+    phases: { of: () => 'ready' },
+    peers: { isOverdue: () => false },
+    replica: { read: () => undefined },
+    ...given,
+    ring: { inForce: NO_RING, healthOf: () => 'healthy', ...given.ring },
+  };
+  return new Router({ ...parts, load: new RequestLoad(parts), ordering: new Ordering(parts) });
+};
 
 const routers = suite('the way of a put');
 

@@ -1,0 +1,98 @@
+/** A join or leave hands each partition's ordering from one node to the next (RULES D9). */
+import * as assert from 'node:assert/strict';
+import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
+import { suite } from '../suite.ts';
+import {
+  CLAIMS,
+  EVENTS,
+  assertLinearizable,
+  failuresIn,
+  jitter,
+  membersOf,
+  orderedCluster,
+  startRaces,
+} from './ordered-calls.ts';
+
+const stories = suite('handovers in a join or leave');
+
+/** So dense that each change of a first owner meets a race. */
+const COUNTERS = { keys: 32, everyMs: 1, kinds: [['INCR']] };
+const JITTER = { fault: jitter, partitions: 16 };
+
+/** Returns the calls that raced during `event`, and how many handovers were asked for. */
+const during = async (event, how, { founders = 4, fault = () => {}, ...options } = {}) => {
+  const cluster = orderedCluster({ nodes: founders + 1, founders, partitions: 8, ...options });
+  const { world } = cluster;
+  let asks = 0;
+  world.observe(({ type, frame }) => {
+    if (type === 'frame') asks += decodePeerFrame(frame).filter(isAsk).length;
+  });
+  const story = async () => {
+    const races = startRaces(cluster, how);
+    await cluster.sleep(30);
+    const host = membersOf(world).at(-1);
+    await fault(cluster);
+    await Promise.race([EVENTS[event](cluster, host), cluster.sleep(1500)]);
+    return races.stop();
+  };
+  const calls = await cluster.run(story());
+  return { calls, asks };
+};
+
+const isAsk = ({ type }) => type === 'handover.ask';
+
+const HASTY = { everyMs: 5, options: { timeoutMs: 100 } };
+
+const bystander = (strike) => ({
+  founders: 5,
+  fault: (cluster) => {
+    strike(cluster.world, cluster.world.hosts[3]);
+    return cluster.sleep(100);
+  },
+});
+
+const HARMLESS = {
+  'twelve nodes': { founders: 12, partitions: 32 },
+  'a dead bystander': bystander((world, host) => world.crash(host, 'kill')),
+};
+
+/** These fail some calls with such a timeout in any case. */
+const HARMFUL = {
+  'a disk of 150 ms': { fault: ({ world }) => (world.hosts[1].disk.faults.commitMs = [150, 150]) },
+  'a frozen bystander': bystander((_, { clock }) => clock.pause(60_000)),
+};
+
+for (const event of ['join', 'leave']) {
+  stories(`INCR returns no number twice in a ${event}`, async () => {
+    const { calls, asks } = await during(event, COUNTERS, JITTER);
+    assertLinearizable(calls);
+    assert.ok(asks > 0);
+  });
+
+  stories(`a condition has one winner in a ${event}`, async () => {
+    assertLinearizable((await during(event, { ...CLAIMS, everyMs: 1 }, JITTER)).calls);
+  });
+
+  for (const [name, setting] of Object.entries(HARMLESS)) {
+    stories(`with timeouts of 100 ms and ${name}, no call fails in a ${event}`, async () => {
+      assert.deepEqual(failuresIn((await during(event, HASTY, setting)).calls), []);
+    });
+  }
+
+  for (const [name, setting] of Object.entries(HARMFUL)) {
+    stories(`with timeouts of 100 ms and ${name}, a ${event} fails no more calls`, async () => {
+      const failures = async (old) =>
+        failuresIn((await during(event, HASTY, { ...setting, old })).calls).length;
+      // Beside nodes of 0.8.0 there are no handovers. The two runs take different courses.
+      const [now, without] = [await failures(0), await failures(2)];
+      assert.ok(now <= 1.1 * without, `${now} against ${without}`);
+    });
+  }
+}
+
+stories('nothing is handed over while the site has a node of 0.8.0', async () => {
+  const { calls, asks } = await during('join', { everyMs: 5 }, { old: 2 });
+  assert.deepEqual([asks, failuresIn(calls)], [0, []]);
+});
+
+stories.run();

@@ -1,0 +1,193 @@
+/** Conditional puts and deletes go to the node that orders their key (RULES T11), also in its faults. */
+import * as assert from 'node:assert/strict';
+import { keyOfText } from '../../src/core/base/ids.ts';
+import { suite } from '../suite.ts';
+import {
+  CLAIMS,
+  PLAIN_CALLS,
+  assertLinearizable,
+  failuresIn,
+  jitter,
+  orderedCluster,
+  startRaces,
+} from './ordered-calls.ts';
+
+const stories = suite('one node orders the conditions of a key');
+
+const PLAIN = { kinds: [PLAIN_CALLS], everyMs: 10 };
+
+const ordererOf = ({ world }, key) =>
+  world.hostOf(world.hosts[0].node.ringView.ownersOf(keyOfText(key))[0]);
+const othersOf = (cluster, key) =>
+  cluster.world.hosts.filter((host) => host !== ordererOf(cluster, key));
+const clientAt = (cluster, host) => cluster.connect(host, { coordination: 'server' });
+
+/** Runs races for `ms`, and `fault` after their first 100 ms. */
+const raced = (cluster, how, ms, fault = () => {}) =>
+  cluster.run(
+    (async () => {
+      const races = startRaces(cluster, how);
+      await cluster.sleep(100);
+      fault();
+      await cluster.sleep(ms);
+      return races.stop();
+    })(),
+  );
+
+for (const nodes of [3, 5]) {
+  stories(`puts, renewals and deletes take effect one at a time on ${nodes} nodes`, async () => {
+    assertLinearizable(await raced(orderedCluster({ nodes }), PLAIN, 1500));
+  });
+
+  stories(`a burst of 600 ifAbsent puts on ${nodes} nodes has one winner at once`, async () => {
+    const cluster = orderedCluster({ nodes });
+    const { clock, hosts } = cluster.world;
+    const clients = hosts.map((host) => clientAt(cluster, host));
+    await cluster.run(Promise.all(clients.map((db) => db.get('connected'))));
+    const retries = [];
+    for (const db of clients) db.on((event) => event.type === 'retrying' && retries.push(event));
+    const startedMs = clock.nowMs;
+    const put = (_, at) =>
+      clients[at % nodes].put('k', `${at}`, { ifAbsent: true }).catch((error) => error);
+    const ended = await cluster.run(Promise.all(Array.from({ length: 600 }, put)));
+    assert.ok(clock.nowMs - startedMs < 100, `${clock.nowMs - startedMs} ms`);
+    const refused = ended.filter(
+      (it) => it.code === 'CONDITION_NOT_MET' && it.outcome === 'refused',
+    );
+    const applied = ended.filter((it) => it.outcome === 'applied');
+    assert.deepEqual([applied.length, refused.length, retries], [1, 599, []]);
+  });
+}
+
+stories('a pause of 150 ms keeps the order', async () => {
+  const cluster = orderedCluster({ nodes: 3 });
+  const pause = () => cluster.world.hosts[1].clock.pause(150);
+  assertLinearizable(await raced(cluster, PLAIN, 500, pause));
+});
+
+stories('the order holds while a node steps aside', async () => {
+  const cluster = orderedCluster({ nodes: 3 });
+  const { world } = cluster;
+  const request = { type: 'admin', command: 'node.aside', args: { end: false }, timeoutMs: 1000 };
+  jitter(cluster);
+  assertLinearizable(
+    await raced(cluster, CLAIMS, 60, () => world.ask(world.hosts[1], request, () => {})),
+  );
+});
+
+const FAULTS = {
+  'a pause of 400 ms': (_, host) => host.clock.pause(400),
+  'a freeze': (_, host) => host.clock.pause(20_000),
+  'a kill': (world, host) => world.crash(host, 'kill'),
+};
+
+for (const [name, fault] of Object.entries(FAULTS)) {
+  for (const nodes of [3, 5]) {
+    stories(`${name} of one of ${nodes} nodes fails no call`, async () => {
+      const cluster = orderedCluster({ nodes });
+      const strike = () => fault(cluster.world, cluster.world.hosts[1]);
+      assert.deepEqual(failuresIn(await raced(cluster, PLAIN, 1000, strike)), []);
+    });
+  }
+}
+
+/** Gives `story` a client at each node that does not order `k`, which holds a value. */
+const besideOrderer = (story, nodes = 3) => {
+  const cluster = orderedCluster({ nodes });
+  const clients = othersOf(cluster, 'k').map((host) => clientAt(cluster, host));
+  const { clock } = cluster.world;
+  const timed = async (call) => {
+    const startedMs = clock.nowMs;
+    await call;
+    return clock.nowMs - startedMs;
+  };
+  return cluster.run(
+    (async () => {
+      await Promise.all(clients.map((db) => db.get('connected')));
+      await clients[0].put('k', 'v', { w: 3 });
+      await story({ cluster, clients, timed, orderer: ordererOf(cluster, 'k') });
+    })(),
+  );
+};
+
+stories('two deletes that meet while their orderer is frozen both succeed', () =>
+  besideOrderer(async ({ clients, timed, orderer }) => {
+    orderer.clock.pause(20_000);
+    const ms = await timed(Promise.all(clients.map((db) => db.delete('k'))));
+    assert.ok(ms >= 200 && ms < 300, `${ms} ms`);
+    assert.deepEqual((await clients[0].get('k')).values, []);
+    assert.ok((await timed(clients[0].delete('k'))) < 50, 'an overdue orderer is skipped');
+  }),
+);
+
+stories('a frozen orderer costs a put at most half of a short timeout', () =>
+  besideOrderer(async ({ clients: [db], orderer }) => {
+    const { context } = await db.get('k');
+    orderer.clock.pause(20_000);
+    await db.put('k', 'next', { context, ifContext: true, timeoutMs: 150 });
+    assert.equal((await db.get('k')).text(), 'next');
+  }),
+);
+
+stories('a condition that already fails is refused without its orderer', () =>
+  besideOrderer(async ({ clients: [db], timed, orderer }) => {
+    orderer.clock.pause(20_000);
+    const refusal = { code: 'CONDITION_NOT_MET', outcome: 'refused' };
+    const ms = await timed(assert.rejects(db.put('k', 'next', { ifAbsent: true }), refusal));
+    assert.ok(ms < 100, `${ms} ms`);
+  }),
+);
+
+for (const [write, options, msMin, msMax] of [
+  ['put', { lastWriteWins: true }, 1250, 1350],
+  ['set', {}, 0, 100],
+]) {
+  stories(`a delete ends although the key is ${write} all the time`, () =>
+    besideOrderer(async ({ cluster, clients: [db, writer], timed }) => {
+      const load = { isOn: true };
+      const writing = (async () => {
+        const writes = [];
+        for (; load.isOn; await cluster.sleep(0.7)) writes.push(writer[write]('k', 'w', options));
+        await Promise.all(writes);
+      })();
+      await cluster.sleep(20);
+      const ms = await timed(db.delete('k'));
+      load.isOn = false;
+      await writing;
+      assert.ok(ms >= msMin && ms < msMax, `${ms} ms`);
+    }),
+  );
+}
+
+stories('a delete with a context is ordered with the operations of a typed key', () =>
+  besideOrderer(async ({ cluster, clients: [db, other] }) => {
+    for (let round = 0; round < 20; round++) {
+      await db.set('k', 'old');
+      const { context } = await db.get('k');
+      const saving = other.operate('k', [['set', 'new', 'xx']]);
+      await cluster.sleep(round / 10);
+      await Promise.all([db.delete('k', { context }), saving]);
+      assert.deepEqual((await db.get('k')).values, []);
+    }
+  }),
+);
+
+stories('a delete with R = 1 and W = 1 needs no second owner', () =>
+  besideOrderer(async ({ cluster, clients: [db], orderer }) => {
+    for (const host of [orderer, othersOf(cluster, 'k')[1]]) cluster.world.crash(host, 'kill');
+    await cluster.sleep(3000);
+    await db.delete('k', { r: 1, w: 1 });
+    assert.deepEqual((await db.get('k', { r: 1 })).values, []);
+  }),
+);
+
+stories('an ifAbsent put from a slow clock is not hidden by the delete before it', () =>
+  besideOrderer(async ({ clients: [db] }) => {
+    await db.delete('k');
+    await db.put('k', 'mine', { ifAbsent: true, writtenAtMs: db.nowMs() - 10_000 });
+    assert.equal(await db.setIfAbsent('k', 'theirs'), false);
+    assert.equal((await db.get('k', { lastWriteWins: true })).text(), 'mine');
+  }),
+);
+
+stories.run();
