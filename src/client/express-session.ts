@@ -7,7 +7,7 @@
  * A session lives as long as its cookie, or `ttlMs` if the cookie names no end; each request that
  * touches it restarts that time, unless that would gain little. `set` and `destroy` come after what
  * is stored, whatever the clocks say, and `touch` beats neither. If two servers change a session at
- * once, the later one by the clocks wins.
+ * once, the later one by the clocks wins. A session that was deleted since its `get` is not saved.
  */
 import { CoterieError } from '../core/base/errors.ts';
 import { isDate } from '../core/base/realms.ts';
@@ -17,6 +17,8 @@ import type { Values } from './calls/values.ts';
 import { Newest } from './datatypes/newest.ts';
 import { orderedWritesOf, READ_NEWEST } from './ordered-writes.ts';
 import { logoutLeadMs, replacing, saveLeadMs } from './session-generations.ts';
+import { isLoggedOut, loadedFrom, LOGOUT_AHEAD_MS } from './session-logouts.ts';
+import type { Loaded } from './session-logouts.ts';
 import { codec, keptTimes, sessionIn } from './stored-session.ts';
 import type { SessionData, Stored } from './stored-session.ts';
 import { textKeyBatches } from './text-keys.ts';
@@ -73,6 +75,8 @@ type StoreClass<S> = new (
   options?: SessionStoreOptions,
 ) => S & SessionStore & SessionListing & SessionCompareAndSet;
 
+type ExpressStore = { createSession(request: object, data: SessionData): SessionData };
+
 /** What the last read of a session showed. It is empty until a read has found the session. */
 type LastRead = { cookie?: string | undefined; expiresAtMs?: number | undefined };
 
@@ -102,6 +106,7 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
     readonly #ttlMs: number;
     readonly #touchAfterMs: number;
     readonly #lastReads = new Newest<string, LastRead>(LAST_READS_MAX);
+    readonly #loaded = new WeakMap<SessionData, Loaded>();
 
     constructor(
       client: Client,
@@ -116,9 +121,22 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
 
     get(sid: string, done: (error: unknown, session?: SessionData | null) => void): void {
       this.#read(sid).then(
-        ({ stored }) => done(undefined, stored?.session ?? null),
+        ({ read, stored }) => {
+          const session = stored?.session ?? null;
+          if (typeof session === 'object' && session !== null)
+            this.#loaded.set(session, loadedFrom(sid, read, this.#client.nowMs()));
+          done(undefined, session);
+        },
         (error: unknown) => done(error),
       );
+    }
+
+    /** express-session calls this with the result of `get`, and later saves what it returns. */
+    createSession(request: object, data: SessionData): SessionData {
+      const session = (Store.prototype as ExpressStore).createSession.call(this, request, data);
+      const loaded = this.#loaded.get(data);
+      if (loaded !== undefined) this.#loaded.set(session, loaded);
+      return session;
     }
 
     set(sid: string, session: SessionData, done?: (error?: unknown) => void): void {
@@ -126,7 +144,12 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
       const leadMs = saveLeadMs(copy);
       const valueAt = (atMs: number) => codec.encode({ savedAtMs: atMs + leadMs, session: copy });
       const ttlMs = this.#lifeMs(session);
-      const write = { type: 'put', valueAt, ttlMs, isExact: leadMs > 0 } as const;
+      const loaded = this.#loaded.get(session);
+      const isObsolete =
+        loaded?.sid === sid
+          ? (read: Values) => isLoggedOut(loaded, read, ttlMs, this.#client.nowMs())
+          : undefined;
+      const write = { type: 'put', valueAt, ttlMs, isExact: leadMs > 0, isObsolete } as const;
       settled(
         this.#write(sid, (key) => orderedWritesOf(this.#client).write(key, write)),
         done,
@@ -193,9 +216,8 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
     }
 
     #delete(sid: string): Promise<unknown> {
-      return this.#write(sid, (key) =>
-        orderedWritesOf(this.#client).write(key, { type: 'delete', leadMs: logoutLeadMs }),
-      );
+      const write = { type: 'delete', leadMs: logoutLeadMs, aheadMs: LOGOUT_AHEAD_MS } as const;
+      return this.#write(sid, (key) => orderedWritesOf(this.#client).write(key, write));
     }
 
     async #replace(sid: string, expected: string, session: SessionData): Promise<void> {

@@ -41,11 +41,15 @@ type PlainWrite =
       readonly ttlMs: number | undefined;
       /** Without this, the put may be dated a little later than `valueAt` was told. */
       readonly isExact?: boolean;
+      /** If this holds for the key's state, the put is dropped, and succeeds. */
+      readonly isObsolete?: ((read: Values) => boolean) | undefined;
     }
   | {
       readonly type: 'delete' | 'delete-if-found';
       /** How much later than the writes in `read` the delete is dated at least, ms. */
       readonly leadMs?: (read: Values) => number;
+      /** How far ahead of the clock the delete is dated at least, unless a node refuses that, ms. */
+      readonly aheadMs?: number;
     };
 
 /** A write that does its own reading, and chooses its own timestamp. */
@@ -113,6 +117,15 @@ const takeBatch = (queue: Waiting[]): Waiting<PlainWrite>[] => {
   );
   const lastDelete = plain.map(({ write }) => write.type !== 'put').lastIndexOf(true);
   return queue.splice(0, lastDelete < 0 ? plain.length : lastDelete + 1) as Waiting<PlainWrite>[];
+};
+
+/** Resolves and removes the puts of `batch` that `read` makes obsolete. */
+const dropObsolete = (batch: Waiting<PlainWrite>[], read: Values): void => {
+  for (const waiting of batch.splice(0)) {
+    const { write } = waiting;
+    if (write.type === 'put' && write.isObsolete?.(read) === true) waiting.resolve(false);
+    else batch.push(waiting);
+  }
 };
 
 const takeConditional = (
@@ -197,7 +210,8 @@ export class OrderedWrites {
         earliestMs = Math.max(earliestMs, lastWriteMs(read, this.#writer.nowMs())) + 1;
         const { write: last } = batch.at(-1)!;
         if (last.type !== 'put') earliestMs += last.leadMs?.(read) ?? 0;
-        await this.#writeLast(key, batch, read, earliestMs);
+        dropObsolete(batch, read);
+        earliestMs = await this.#writeLast(key, batch, read, earliestMs);
         let isFound = read.state === 'found';
         for (const { write, resolve } of batch) {
           resolve(isFound);
@@ -214,13 +228,14 @@ export class OrderedWrites {
   /**
    * Sends the last write of `batch` whose value is accepted. Rejects and removes those after it. If a
    * node refuses a timestamp that was chosen here, the write is retried once, with the node's time.
+   * Resolves to the timestamp that the next write must exceed.
    */
   async #writeLast(
     key: Key,
     batch: Waiting<PlainWrite>[],
     read: Values,
     earliestMs: number,
-  ): Promise<void> {
+  ): Promise<number> {
     const isStrong = read.version !== undefined;
     const isConditional = ({ write }: Waiting): boolean => write.type === 'delete-if-found';
     let mayRedate = true;
@@ -229,14 +244,20 @@ export class OrderedWrites {
       // The tombstone that was read may be on one replica only, as after an eviction (RULES A28).
       const mayLiveElsewhere = read.state === 'deleted' || !batch.every(isConditional);
       const nowMs = this.#writer.nowMs();
+      const aheadMs = (write.type !== 'put' && mayRedate && write.aheadMs) || 0;
+      const atMs = Math.max(earliestMs, nowMs + aheadMs);
       // Unless the clock is behind, let the writer pick the timestamp, as it can correct a refused
       // one.
-      const isDated = earliestMs > nowMs || (write.type === 'put' && write.isExact === true);
-      const writtenAtMs = !isStrong && isDated ? Math.max(earliestMs, nowMs) : undefined;
+      const isDated = atMs > nowMs || (write.type === 'put' && write.isExact === true);
+      const writtenAtMs = !isStrong && isDated ? atMs : undefined;
       // On a strong key a context is a condition, so only one of two racing deletes finds the
-      // value.
+      // value, and a put cannot miss the delete that makes it obsolete.
+      const mayBeObsolete = write.type === 'put' && write.isObsolete && read.state === 'found';
       const options = isStrong
-        ? { ...timed, context: isConditional(batch[0]!) ? read.context : undefined }
+        ? {
+            ...timed,
+            context: isConditional(batch[0]!) || mayBeObsolete ? read.context : undefined,
+          }
         : { ...timed, context: read.context, lastWriteWins: true, writtenAtMs };
       try {
         if (write.type === 'put') {
@@ -246,12 +267,16 @@ export class OrderedWrites {
         } else if (read.state === 'found' || (!isStrong && mayLiveElsewhere)) {
           await this.#writer.write(key, 'tombstone', options);
         }
-        return;
+        return writtenAtMs ?? earliestMs;
       } catch (error) {
-        if (mayRedate && writtenAtMs !== undefined && hasToldTime(error)) mayRedate = false;
-        else if (isBadValue(error)) batch.pop()!.reject(error);
+        if (mayRedate && writtenAtMs !== undefined && hasToldTime(error)) {
+          mayRedate = false;
+          // The tombstone may be dated ahead. The context replaces it, whatever the timestamps are.
+          if (read.state === 'deleted') earliestMs = 0;
+        } else if (isBadValue(error)) batch.pop()!.reject(error);
         else throw error;
       }
     }
+    return earliestMs;
   }
 }

@@ -329,12 +329,12 @@ generations('the calls of one store take effect in order, and queued saves share
   }),
 );
 
-generations('the logout of a session of express-session is not dated ahead', () =>
+generations('the logout of a session of express-session is dated two seconds ahead', () =>
   simulated(async (cluster) => {
     const { call, destroy, clock, puts } = serverOf(cluster);
     await call('set', 'a', { cookie: {} });
     await destroy('a');
-    assert.ok(puts[1].writtenAt <= clock.wallMs());
+    assert.ok(Math.abs(puts[1].writtenAt - clock.wallMs() - 2000) < 50);
   }),
 );
 

@@ -106,6 +106,16 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   },
   // Seeds have no session store.
   {
+    name: 'a save that restores a deleted session (A29)',
+    changes: [['src/client/session-logouts', `read.state !== 'deleted'`, 'true']],
+    story: ['test/client/session-logouts', 'deleted during its request'],
+  },
+  {
+    name: 'a logout that is dated now (A29)',
+    changes: [['src/client/session-logouts', 'LOGOUT_AHEAD_MS = 2000', 'LOGOUT_AHEAD_MS = 0']],
+    story: ['test/client/session-logouts', 'a save in another site'],
+  },
+  {
     name: 'a save of a session that is dated now',
     changes: [
       [

@@ -26,6 +26,7 @@ const LONG: readonly string[] = [
   'client/api/strong-keys',
   'client/ordered-writes',
   'client/session-generations',
+  'client/session-logouts',
   'contract/lmdb-full-disk',
   'contributing',
   'core/datatypes/segments/segmented-map',
