@@ -16,7 +16,13 @@ import { INTERNALS } from './api/internals.ts';
 import type { Values } from './calls/values.ts';
 import { Newest } from './datatypes/newest.ts';
 import { orderedWritesOf, READ_NEWEST } from './ordered-writes.ts';
-import { logoutLeadMs, replacing, saveLeadMs } from './session-generations.ts';
+import {
+  hasGeneration,
+  isUnchanged,
+  logoutLeadMs,
+  replacing,
+  saveLeadMs,
+} from './session-generations.ts';
 import { isLoggedOut, loadedFrom, LOGOUT_AHEAD_MS } from './session-logouts.ts';
 import type { Loaded } from './session-logouts.ts';
 import { codec, keptTimes, sessionIn } from './stored-session.ts';
@@ -61,7 +67,10 @@ export type SessionListing = {
 
 /** What @fastify/session calls to save a session that it has read. */
 export type SessionCompareAndSet = {
-  /** Fails with the code ENOENT if the session is missing, or its generation is not `expected`. */
+  /**
+   * Fails with the code ENOENT if the session is missing, or its generation is not `expected`. A
+   * session that its request has not changed is only touched, and a skipped touch checks nothing.
+   */
   compareAndSet(
     sid: string,
     expected: string,
@@ -79,14 +88,18 @@ type ExpressStore = { createSession(request: object, data: SessionData): Session
 
 /** What the last read of a session showed. It is empty until a read has found the session. */
 type LastRead = { cookie?: string | undefined; expiresAtMs?: number | undefined };
+type SessionRead = { read: Values; stored: Stored | undefined; last: LastRead };
 
 const DAY_MS = 86_400_000;
 const TOUCH_AFTER_MS = 60_000;
 /** The touch of a session that was forgotten during its request costs one more read. */
 const LAST_READS_MAX = 10_000;
 
+/** Fastify keeps the `expires` that it loaded in `originalExpires`. */
 const withoutExpires = ({ cookie }: SessionData): string =>
-  JSON.stringify(cookie ?? {}, (name, value: unknown) => (name === 'expires' ? undefined : value));
+  JSON.stringify(cookie ?? {}, (name, value: unknown) =>
+    name === 'expires' || name === 'originalExpires' ? undefined : value,
+  );
 
 /** A request may go on changing its session while the key is read. */
 const copyOf = (session: SessionData): SessionData =>
@@ -107,6 +120,8 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
     readonly #touchAfterMs: number;
     readonly #lastReads = new Newest<string, LastRead>(LAST_READS_MAX);
     readonly #loaded = new WeakMap<SessionData, Loaded>();
+    /** Fastify's `isSaved` is false while a save is in flight, and after one has failed. */
+    readonly #sent = new WeakSet<SessionData>();
 
     constructor(
       client: Client,
@@ -224,7 +239,15 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
       const client = this.#client;
       const ttlMs = this.#leftMs(session) <= 0 ? 'ended' : this.#lifeMs(session);
       const next = { sid, expected, session: copyOf(session), ttlMs } as const;
-      const write = replacing(client[INTERNALS], next);
+      const isTouch =
+        ttlMs !== 'ended' &&
+        hasGeneration(sid, session, expected) &&
+        !this.#sent.has(session) &&
+        isUnchanged(session);
+      if (!isTouch) this.#sent.add(session);
+      const touched = isTouch ? (await this.#readToTouch(sid, session))?.read : undefined;
+      if (isTouch && touched === undefined) return;
+      const write = replacing(client[INTERNALS], { ...next, touched });
       if (await this.#write(sid, (key) => orderedWritesOf(client).write(key, write))) return;
       const error = new Error('the session has ended, or another request has regenerated it');
       throw Object.assign(error, { code: 'ENOENT' });
@@ -241,9 +264,7 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
       return Number.isNaN(leftMs) ? this.#ttlMs : leftMs;
     }
 
-    async #read(
-      sid: string,
-    ): Promise<{ read: Values; stored: Stored | undefined; last: LastRead }> {
+    async #read(sid: string): Promise<SessionRead> {
       // The entry is taken first, so a write that deletes it meanwhile discards this read too.
       const last = this.#lastReads.get(sid) ?? {};
       this.#lastReads.set(sid, last);
@@ -267,11 +288,18 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
       return gainMs >= 0 && gainMs < Math.min(this.#touchAfterMs, lifeMs / 100);
     }
 
-    async #renew(sid: string, session: SessionData): Promise<void> {
-      if (this.#maySkipTouch(this.#lastReads.get(sid), session)) return;
-      const { read, stored, last } = await this.#read(sid);
+    /** Resolves to undefined if the touch may be skipped. */
+    async #readToTouch(sid: string, session: SessionData): Promise<SessionRead | undefined> {
+      if (this.#maySkipTouch(this.#lastReads.get(sid), session)) return undefined;
+      const found = await this.#read(sid);
       // Another request may have renewed it since this one began.
-      if (stored === undefined || this.#maySkipTouch(last, session)) return;
+      return this.#maySkipTouch(found.last, session) ? undefined : found;
+    }
+
+    async #renew(sid: string, session: SessionData): Promise<void> {
+      const found = await this.#readToTouch(sid, session);
+      if (found?.stored === undefined) return;
+      const { read, stored } = found;
       const { savedAtMs, writtenAtMs } = keptTimes(stored, read, this.#client.nowMs());
       // The cookie holds the end too, and a later request that saves the session uses it.
       const cookie = session.cookie ?? stored.session.cookie;

@@ -6,7 +6,7 @@
  * succeed (RULES A12), and readers get the one with the later timestamp. So the timestamps rank the
  * writes of a generation, whatever the clocks say:
  *
- *   login  <  save (the stored timestamp)  <  regeneration (just after it)  <  logout
+ *   login  <  touch  <  save (the stored timestamp)  <  regeneration (just after it)  <  logout
  */
 import type { CoterieError } from '../core/base/errors.ts';
 import { putId } from '../core/base/ids.ts';
@@ -32,16 +32,22 @@ export type Replacement = {
    * the condition of a concurrent save would ignore an expired value.
    */
   readonly ttlMs: number | 'ended';
+  /** Set for a touch, which writes only its cookie. It begins with this read. */
+  readonly touched?: Values | undefined;
 };
 
 type FastifySession = SessionData & {
   readonly __fastifySessionMetadata?: { readonly generation?: string };
+  readonly isModified?: () => boolean;
+  readonly isSaved?: () => boolean;
 };
 
 /** Each regeneration adds 1 ms to the timestamp, so a logout beats this many that it did not see. */
 const LOGOUT_LEAD_MS = 100;
 /** Longer pauses than those of this round would let a busier process always go first. */
 const BACKOFF_ROUND_MAX = 4;
+/** A touch of an old session is dated this much before a save, to allow for clock skew, ms. */
+const TOUCH_LAG_MS = 60_000;
 /** Five hex digits. A timestamp is kept for about `CLOCK_SKEW_MS_MAX`, which is less. */
 const RANK_MAX = 0xfffff;
 
@@ -59,12 +65,23 @@ export const logoutLeadMs = (read: Values): number =>
 export const saveLeadMs = (session: SessionData): number =>
   generationOf(session) === undefined ? 0 : 1;
 
+/** A session that express-session saved has its id as its generation. */
+export const hasGeneration = (sid: string, session: SessionData, generation: string): boolean =>
+  (generationOf(session) ?? sid) === generation;
+
+/** A change that was made during `session.save()` looks unmodified, so that session does not count. */
+export const isUnchanged = (session: FastifySession): boolean =>
+  typeof session.isModified === 'function' &&
+  session.isSaved?.() === false &&
+  !session.isModified();
+
 const regenerates = ({ sid, expected, session }: Replacement): boolean =>
-  (generationOf(session) ?? sid) !== expected;
+  !hasGeneration(sid, session, expected);
 
 const timestampOf = (next: Replacement, stored: Stored, read: Values, nowMs: number): number => {
   if (next.ttlMs === 'ended') return Math.max(nowMs, lastWriteMs(read, nowMs) + 1 + LOGOUT_LEAD_MS);
   const { savedAtMs, writtenAtMs } = keptTimes(stored, read, nowMs, saveLeadMs(stored.session));
+  if (next.touched) return Math.max(savedAtMs, nowMs - CLOCK_SKEW_MS_MAX - TOUCH_LAG_MS);
   // The saves of an old session are dated `CLOCK_SKEW_MS_MAX` ago, and a logout is dated now.
   return regenerates(next) ? Math.max(savedAtMs + 1, nowMs - CLOCK_SKEW_MS_MAX / 2) : writtenAtMs;
 };
@@ -87,14 +104,17 @@ const putOver = (
   next: Replacement,
   timed: Timed,
 ): Promise<unknown> => {
-  const { session, ttlMs } = next;
+  const { ttlMs, touched } = next;
+  const session = touched ? { ...stored.session, cookie: next.session.cookie } : next.session;
   const key = keyOfRead(read);
   const nowMs = writer.nowMs();
   const savedAtMs = timestampOf(next, stored, read, nowMs);
   const writtenAtMs = read.version === undefined ? savedAtMs : undefined;
   const condition = { ifContext: true, context: read.context, writtenAtMs, ...timed };
   if (ttlMs === 'ended') return writer.write(key, 'tombstone', condition);
-  const rank = writtenAtMs === stored.savedAtMs ? rankAfter(stored, nowMs) : undefined;
+  // A touch keeps the stored rank, so it loses to a concurrent save.
+  const nextRank = touched ? (stored.rank ?? 0) : rankAfter(stored, nowMs);
+  const rank = writtenAtMs === stored.savedAtMs ? nextRank : undefined;
   const options = { ttlMs, ...condition };
   const put = writer.newPut(key, codec.encode({ savedAtMs, rank, session }), options);
   if (rank !== undefined) Object.assign(put, { putId: idOfRank(rank, put.putId) });
@@ -113,7 +133,9 @@ const replace = async (
   let unknown: CoterieError | undefined;
   for (let round = 1; ; round++) {
     try {
-      const read = await reader.readFirst(key, { ...timed, ...READ_NEWEST });
+      const read =
+        (round === 1 && next.touched) ||
+        (await reader.readFirst(key, { ...timed, ...READ_NEWEST }));
       const [stored] = read.decoded(codec);
       if (!stored?.session) return false;
       const generation = generationOf(stored.session) ?? next.sid;
@@ -132,8 +154,14 @@ const replace = async (
   }
 };
 
+/** A touch cannot stand in for a save, so the two form separate batches. */
+const batchIdOf = (next: Replacement): string | undefined =>
+  next.ttlMs === 'ended' || regenerates(next)
+    ? undefined
+    : `${next.touched ? 'touch' : 'save'} ${next.expected}`;
+
 export const replacing = (internals: Internals, next: Replacement): ConditionalWrite => ({
   type: 'conditional',
-  batchId: next.ttlMs === 'ended' || regenerates(next) ? undefined : next.expected,
+  batchId: batchIdOf(next),
   run: (key, timed) => replace(internals, key, next, timed),
 });

@@ -19,7 +19,7 @@ export type SessionData = {
 /** Touching a session keeps `savedAtMs`, so that it never wins over a save it has not seen. */
 export type Stored = {
   readonly savedAtMs: number;
-  /** Set by a `compareAndSet` that kept `savedAtMs`. Each such write has a greater rank. */
+  /** Set by a `compareAndSet` that kept `savedAtMs`. Each such save has a greater rank. */
   readonly rank?: number | undefined;
   readonly session: SessionData;
 };

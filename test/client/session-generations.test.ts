@@ -19,9 +19,9 @@ const sessionOf = (generation: string, fields = {}) => ({
 });
 
 /** An application server that uses the node `at`. Each save resolves to `ok` or an error's code. */
-const serverOf = (cluster: Simulated, { at = 0, skewMs = 0, prefix = ORDINARY } = {}) => {
+const serverOf = (cluster: Simulated, { at = 0, skewMs = 0, prefix = ORDINARY, ...more } = {}) => {
   const connection = cluster.connect(at, skewMs);
-  const store = new (coterieStore({ Store: EventEmitter }))(connection.client, { prefix });
+  const store = new (coterieStore({ Store: EventEmitter }))(connection.client, { prefix, ...more });
   const call = (name: string, ...args) => promisify(store[name].bind(store))(...args);
   const replace = (sid: string, expected: string, session: object): Promise<string> =>
     call('compareAndSet', sid, expected, session).then(
@@ -336,6 +336,118 @@ generations('the logout of a session of express-session is dated two seconds ahe
     await destroy('a');
     assert.ok(Math.abs(puts[1].writtenAt - clock.wallMs() - 2000) < 50);
   }),
+);
+
+/** The session of a request that has only read it. */
+const viewed = (fields = {}, { isSaved = false, generation = 'g1' } = {}) =>
+  Object.assign(
+    Object.create({ isModified: () => false, isSaved: () => isSaved }),
+    sessionOf(generation, fields),
+  );
+
+const ALWAYS = { touchAfterMs: 0 };
+
+generations('a touch never undoes a concurrent save, logout or regeneration', async () => {
+  const results = {
+    save: sessionOf('g1', { count: 1 }),
+    regenerate: sessionOf('g2'),
+    destroy: null,
+  };
+  for (const condition of [...CONDITIONS, { skewMs: 2000, ageMs: 330_000 }]) {
+    const { skewMs, ageMs = 0, prefix = ORDINARY } = condition;
+    await simulatedStrong(async (cluster) => {
+      const viewer = serverOf(cluster, { skewMs, prefix, ...ALWAYS });
+      const other = serverOf(cluster, { at: 1, skewMs: -skewMs, prefix });
+      const creator = serverOf(cluster, { skewMs: -ageMs, prefix });
+      const changes = { ...other, save: (sid) => other.save(sid, { count: 1 }) };
+      for (const [change, result] of Object.entries(results)) {
+        for (let lateMs = -4; lateMs <= 4; lateMs += 1) {
+          const sid = `${change} ${lateMs}`;
+          await creator.create(sid);
+          await Promise.all([
+            cluster.after(-lateMs).then(() => viewer.replace(sid, 'g1', viewed())),
+            cluster.after(lateMs).then(() => changes[change](sid)),
+          ]);
+          assert.deepEqual(await viewer.get(sid), result, `${sid} ${JSON.stringify(condition)}`);
+        }
+      }
+    });
+  }
+});
+
+generations('a touch obeys touchAfterMs, and writes only its cookie', () =>
+  simulated(async (cluster) => {
+    const { clock, call, get, replace, destroy, puts } = serverOf(cluster);
+    const cookieOf = (more) => ({ expires: new Date(clock.wallMs() + 3_600_000), ...more });
+    const view = async (more) => {
+      const originalExpires = (await get('a'))?.cookie.expires;
+      return replace('a', 'g1', viewed({ cookie: cookieOf({ originalExpires, ...more }) }));
+    };
+    await call('set', 'a', sessionOf('g1', { cookie: cookieOf(), user: 'ada' }));
+    for (const [afterMs, more, written] of [
+      [1000, {}, 1],
+      [36_000, {}, 2],
+      [1000, {}, 2],
+      [0, { secure: true }, 3],
+    ]) {
+      clock.skewMs += afterMs;
+      assert.deepEqual([await view(more), puts.length], ['ok', written]);
+    }
+    const { user, cookie } = await get('a');
+    assert.deepEqual([user, cookie.secure], ['ada', true]);
+    await destroy('a');
+    assert.equal(await view(), 'ENOENT');
+  }),
+);
+
+generations('a touch that meets a save keeps that save, and still writes its cookie', () =>
+  simulated(async (cluster) => {
+    const [one, other] = [0, 1].map((at) => serverOf(cluster, { at }));
+    const cookie = { maxAge: 60_000 };
+    await one.create('a');
+    beforePuts(one, 1, () => other.save('a', { count: 1 }).then(() => cluster.after(50)));
+    await one.replace('a', 'g1', viewed({ cookie }));
+    assert.deepEqual(await other.get('a'), sessionOf('g1', { count: 1, cookie }));
+  }),
+);
+
+generations('a touch does not stand in for a queued save', () =>
+  simulated(async (cluster) => {
+    const server = serverOf(cluster, ALWAYS);
+    await server.create('a');
+    beforePuts(server, 1, () => cluster.after(50));
+    await Promise.all([
+      server.save('a', { count: 1 }),
+      server.save('a', { count: 2 }),
+      server.replace('a', 'g1', viewed()),
+    ]);
+    assert.equal((await server.get('a')).count, 2);
+  }),
+);
+
+generations(
+  'a session that looks unmodified is written if it was saved, regenerated or ended',
+  () =>
+    simulated(async (cluster) => {
+      const { create, replace, get } = serverOf(cluster);
+      await create('a');
+      await replace('a', 'g1', viewed({ count: 1 }, { isSaved: true }));
+      assert.equal((await get('a')).count, 1);
+
+      // The request takes a change back while its save is in flight.
+      const session = Object.assign(viewed({ count: 2 }), {
+        isModified: () => session.count !== 1,
+      });
+      const saving = replace('a', 'g1', session);
+      session.count = 1;
+      await Promise.all([saving, replace('a', 'g1', session)]);
+      assert.equal((await get('a')).count, 1);
+
+      await replace('a', 'g1', viewed({}, { generation: 'g2' }));
+      assert.deepEqual(await get('a'), sessionOf('g2'));
+      await replace('a', 'g2', viewed({ cookie: { maxAge: 0 } }, { generation: 'g2' }));
+      assert.equal(await get('a'), null);
+    }),
 );
 
 generations.run();

@@ -69,20 +69,25 @@ const ROUTES = {
   create: (session) => void (session.user = 'guest'),
   view: () => undefined,
   add: (session) => void (session.count = (session.count ?? 0) + 1),
+  addWhileSaving: async (session) => {
+    const saved = session.save();
+    ROUTES.add(session);
+    await saved;
+  },
   regenerate: (session) => session.regenerate(['user']),
   destroy: (session) => session.destroy(),
   expire: (session) => void (session.cookie.maxAge = 0),
 };
 
 /** A server whose client has a clock that is `skewMs` ahead, and which starts at the node `at`. */
-const serverOf = async ({ prefix, at = 0, skewMs = 0, coordination = 'server' }) => {
+const serverOf = async ({ prefix, at = 0, skewMs = 0, coordination = 'server', touchAfterMs }) => {
   const { clock } = NODE_PLATFORM;
   const skewed = Object.assign(Object.create(clock), { wallMs: () => clock.wallMs() + skewMs });
   const addresses = coordination === 'server' ? 'given' : undefined;
   const options = { coordination, addresses, timeoutMs: 60_000 };
   const db = connectOn({ ...NODE_PLATFORM, clock: skewed }, cluster.urls[at], options);
   const plugin = required('@fastify/session');
-  const store = new (coterieStore(plugin))(db, { prefix });
+  const store = new (coterieStore(plugin))(db, { prefix, touchAfterMs });
   const app = required('fastify')();
   apps.push(app.addHook('onClose', () => db.close()));
   await app.register(required('@fastify/cookie'));
@@ -103,7 +108,7 @@ const serverOf = async ({ prefix, at = 0, skewMs = 0, coordination = 'server' })
     const response = await app.inject({ url: `/${route}`, cookies, headers });
     return { ...response.json(), status: response.statusCode, cookie: response.cookies[0]?.value };
   };
-  return { send };
+  return { send, db };
 };
 
 /** Returns a function that resolves once it has been called twice. */
@@ -182,6 +187,38 @@ for (const prefix of [ORDINARY, STRONG]) {
     const { cookie } = await servers[0].send('create');
     for (let count = 1; count <= 60; count++)
       assert.equal((await servers[(count >> 1) % 2].send('add', cookie)).count, count);
+  });
+
+  fastify(`${prefix} a request that only reads undoes no change`, async () => {
+    for (const touchAfterMs of [undefined, 0]) {
+      const [one, other] = await Promise.all(
+        [0, 1].map((at) => serverOf({ prefix, at, touchAfterMs })),
+      );
+      const { cookie } = await one.send('create');
+      for (let count = 1; count <= 10; count++) {
+        await one.send('view', cookie, () => other.send('add', cookie));
+        assert.equal((await other.send('view', cookie)).count, count);
+      }
+    }
+  });
+
+  fastify(`${prefix} a change during session.save() is kept`, async () => {
+    const { send } = await serverOf({ prefix });
+    const { cookie } = await send('create');
+    await send('addWhileSaving', cookie);
+    assert.equal((await send('view', cookie)).count, 1);
+  });
+
+  fastify(`${prefix} most views write nothing`, async () => {
+    const { send, db } = await serverOf({ prefix });
+    const { cookie } = await send('create');
+    const key = prefix + cookie.split('.')[0];
+    const ends = new Set();
+    for (let view = 0; view < 20; view++) {
+      await send('view', cookie);
+      ends.add((await db.get(key)).expiresAtMs);
+    }
+    assert.ok(!ends.has(undefined) && ends.size < 5, [...ends].join());
   });
 
   fastify(`${prefix} many overlapping requests all keep their user logged in`, async () => {

@@ -111,6 +111,11 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     story: ['test/client/session-logouts', 'deleted during its request'],
   },
   {
+    name: 'a touch by Fastify that is ranked like a save',
+    changes: [['src/client/session-generations', 'touched ? (stored.rank', 'false ? (stored.rank']],
+    story: ['test/client/session-generations', 'a touch never undoes'],
+  },
+  {
     name: 'a logout that is dated now (A29)',
     changes: [['src/client/session-logouts', 'LOGOUT_AHEAD_MS = 2000', 'LOGOUT_AHEAD_MS = 0']],
     story: ['test/client/session-logouts', 'a save in another site'],
