@@ -50,6 +50,7 @@ import type { MemoryBudget } from './requests/memory/memory-budget.ts';
 import type { Reply } from './cluster/peers/peers-parts.ts';
 import type { Stages } from './runtime/turns/stages.ts';
 import type { Turns } from './runtime/turns/turns.ts';
+import type { Flushes } from './features/operations/flushes.ts';
 import type { Mailboxes } from './features/pubsub/mailboxes.ts';
 import type { TopicTable } from './features/pubsub/topic-table.ts';
 import { markAsCopy } from './requests/replica/completeness.ts';
@@ -239,6 +240,10 @@ export class Node {
   /** Who subscribes to what, as this node sees it. */
   get topics(): TopicTable {
     return this.#components.topics;
+  }
+
+  get flushes(): Flushes {
+    return this.#components.flushes;
   }
 
   get mailboxes(): Mailboxes {

@@ -104,6 +104,30 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/storage/store/cache-space', 'return isShort ?', 'return false ?']],
     story: ['test/sim/eviction-stories', 'grown into the floor'],
   },
+  // Seeds send no flush.
+  {
+    name: 'a flush that other nodes hear of only by its deletes (T14)',
+    changes: [['src/node/features/operations/flushes', 'node !== self', 'false']],
+    story: ['test/sim/flush-stories', 'keys that are set during a flush stay'],
+  },
+  {
+    name: 'a flush that spares an old key for an addition (T14)',
+    changes: [
+      ['src/core/datatypes/operation', `tracksFresh && draft.type === 'none'`, 'tracksFresh'],
+    ],
+    story: ['test/sim/flush-stories', 'leaves nothing of the old key'],
+  },
+  {
+    name: 'a flush that spares a set which only one node holds (T14)',
+    changes: [
+      [
+        'src/node/features/operations/round',
+        'length === 0) return answerAll()',
+        'length >= 0) return answerAll()',
+      ],
+    ],
+    story: ['test/sim/flush-stories', 'missed its quorum'],
+  },
   // Seeds have no session store.
   {
     name: 'a save that restores a deleted session (A29)',

@@ -73,6 +73,7 @@ export const portWith = ({
       stages,
       stalls,
       isStrong: (key) => key.startsWith('strong'),
+      flushes: { run: (flush) => flush('id') },
       hasDefaultTtl: () => false,
       partitions: () => partitions,
       positionOf: (key) => Uint8Array.of(Number.parseInt(key), 0, 0, 0, 0, 0),

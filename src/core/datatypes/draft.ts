@@ -63,6 +63,8 @@ type Deleted = { readonly entries: SegmentedMap<Field>; readonly nameBytesMax: n
 type Mutable<T> = { -readonly [Name in keyof T]: T[Name] };
 
 export class Draft {
+  /** Set once nothing is left of the key's earlier content, if the environment tracks that. */
+  isFresh = false;
   readonly #before: State;
   readonly #write: Write;
   #state: Mutable<State>;

@@ -1,4 +1,5 @@
-/** Builds those parts of sites and pub/sub that the router and the ports need. */
+/** Builds those parts of sites, pub/sub and operations that the router and the ports need. */
+import { Flushes } from '../features/operations/flushes.ts';
 import { Mailboxes } from '../features/pubsub/mailboxes.ts';
 import { Recipients } from '../features/pubsub/recipients.ts';
 import { TopicTable } from '../features/pubsub/topic-table.ts';
@@ -16,9 +17,13 @@ export type FeatureComponents = {
   readonly recipients: Recipients;
   readonly topics: TopicTable;
   readonly mailboxes: Mailboxes;
+  readonly flushes: Flushes;
 };
 
-type Dependencies = Pick<RuntimeComponents, 'self' | 'config' | 'clock' | 'turns' | 'state'> &
+type Dependencies = Pick<
+  RuntimeComponents,
+  'self' | 'config' | 'clock' | 'random' | 'turns' | 'state'
+> &
   Pick<ClusterComponents, 'map' | 'ring' | 'peers'> &
   Pick<RequestComponents, 'nursery' | 'budget' | 'replica' | 'rounds' | 'send'>;
 
@@ -34,5 +39,6 @@ export const composeFeatures = (dependencies: Dependencies): FeatureComponents =
     recipients,
     topics: new TopicTable({ config, ring, recipients }),
     mailboxes: new Mailboxes(dependencies),
+    flushes: new Flushes(dependencies),
   };
 };

@@ -69,10 +69,11 @@ const onKey = (
   key: Key,
   name: 'type' | 'del',
   { arrival }: Running,
+  flush?: string,
 ): Promise<Result> =>
   new Promise((resolve, reject) =>
     server.requests.operate(
-      { key, commands: [{ name, args: [] }] },
+      { key, commands: [{ name, args: [] }], flush },
       arrival,
       'pipelined',
       (reply) => {
@@ -216,16 +217,18 @@ const flush = async (
 ): Promise<Result> => {
   checkFlushOptions(args);
   let hasBegun = false;
-  try {
-    await TaskPool.run((deletes) =>
+  const deleteAll = (id: string): Promise<void> =>
+    TaskPool.run((deletes) =>
       walk(connection, { database }, (all) => {
         const keys = all.filter((key) => !connection.server.node.isStrong(key));
         hasBegun ||= keys.length > 0;
         return deletes.start(keys.length, deletesAtOnce(keys.length), (at) =>
-          onKey(connection, keys[at]!, 'del', running),
+          onKey(connection, keys[at]!, 'del', running, id),
         );
       }),
     );
+  try {
+    await connection.server.node.flushes.run(deleteAll);
     return OK;
   } catch (error) {
     if (!hasBegun || !(error instanceof CommandError)) throw error;
