@@ -212,11 +212,11 @@ for (const prefix of [ORDINARY, STRONG]) {
   fastify(`${prefix} most views write nothing`, async () => {
     const { send, db } = await serverOf({ prefix });
     const { cookie } = await send('create');
-    const key = prefix + cookie.split('.')[0];
+    const [sid] = JSON.parse(Buffer.from(cookie.split('.')[1], 'base64url'));
     const ends = new Set();
     for (let view = 0; view < 20; view++) {
       await send('view', cookie);
-      ends.add((await db.get(key)).expiresAtMs);
+      ends.add((await db.get(prefix + sid)).expiresAtMs);
     }
     assert.ok(!ends.has(undefined) && ends.size < 5, [...ends].join());
   });
