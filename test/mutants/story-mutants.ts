@@ -104,6 +104,34 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/storage/store/cache-space', 'return isShort ?', 'return false ?']],
     story: ['test/sim/eviction-stories', 'grown into the floor'],
   },
+  // Seeds do not delay the requests of clients.
+  {
+    name: 'a write that begins after its client has given up (A17)',
+    changes: [
+      [
+        'src/node/clients/client-api/client-session',
+        'isBounded = beginByMs',
+        'isBounded = false && beginByMs',
+      ],
+    ],
+    story: ['test/sim/late-write-stories', 'arrives after its timeout'],
+  },
+  {
+    name: "a put that is forwarded without its client's begin-by time (A17)",
+    changes: [
+      [
+        'src/node/requests/coordinator/coordinator-ports',
+        'Math.min(timeoutMs, awaitedMs)',
+        'timeoutMs',
+      ],
+    ],
+    story: ['test/sim/late-write-stories', 'forwards too late'],
+  },
+  {
+    name: "an operation that is forwarded without its client's begin-by time (A17)",
+    changes: [['src/node/features/operations/operations', 'deadline.awaitedMs', 'Infinity']],
+    story: ['test/sim/late-write-stories', 'forwards too late'],
+  },
   // Seeds send no flush.
   {
     name: 'a flush that other nodes hear of only by its deletes (T14)',

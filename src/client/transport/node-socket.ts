@@ -75,6 +75,15 @@ const socketsWith = (options: ClientOptions): Sockets => ({
       corked.cork();
       setImmediate(() => corked.uncork());
     };
+    /** After a mere close, the kernel would go on sending our old writes (RULES A17). */
+    const abandon = (): void => {
+      try {
+        socket?.resetAndDestroy();
+      } catch {
+        // Node.js cannot reset a TLS socket.
+      }
+      ws.terminate();
+    };
     const beatLater = (): void => {
       if (ws.readyState !== WebSocket.CLOSED) heartbeat = setTimeout(beat, HEARTBEAT_MS);
     };
@@ -84,7 +93,7 @@ const socketsWith = (options: ClientOptions): Sockets => ({
       read = bytesRead;
       // After a long pause of our own, the pong may still be unread: look once more.
       if (silentBeats > Math.min(BEATS_MAX, (sent - arrived) / BEAT_BYTES)) {
-        return void setImmediate(() => (heard ? beatLater() : ws.terminate()));
+        return void setImmediate(() => (heard ? beatLater() : abandon()));
       }
       heard = false;
       // If the node has closed, a second write would fail before its last frames are read.

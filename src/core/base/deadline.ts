@@ -49,6 +49,7 @@ export class Deadline {
   readonly #clock: DeadlineClock;
   readonly #stalls: number;
   #beginByMs: number;
+  #abandonedAtMs = Infinity;
 
   /** By default, both time and stalls count from now on. */
   constructor(
@@ -66,8 +67,23 @@ export class Deadline {
   /** Returns the deadline of a request that another node has sent here. */
   static ofMessage(clock: DeadlineClock, { timeoutMs, beginByMs = Infinity }: Timed): Deadline {
     const deadline = new Deadline(clock, timeoutMs);
-    deadline.#beginByMs = Math.min(deadline.#beginByMs, beginByMs);
+    deadline.#abandonAt(beginByMs);
     return deadline;
+  }
+
+  /** The client gives up in `ms`. No write begins later, but the request keeps all its time. */
+  abandonIn(ms: number): void {
+    this.#abandonAt(this.#clock.nowMs() + ms);
+  }
+
+  #abandonAt(atMs: number): void {
+    this.#abandonedAtMs = atMs;
+    this.#beginByMs = Math.min(this.#beginByMs, atMs);
+  }
+
+  /** Returns for how much longer the sender lets a write begin, or Infinity if it has not said. */
+  get awaitedMs(): number {
+    return this.#abandonedAtMs - this.#clock.nowMs();
   }
 
   /** Returns the deadline of a step of the request, which gets `timeoutMs` of the time left. */

@@ -125,9 +125,10 @@ export class CoordinatorPorts {
     forward: (request, put, to) => {
       const { deadlines, send } = this.#parts;
       const { deadline, scope, path } = put;
-      if (deadline!.hasPassed) return;
+      const { awaitedMs } = deadline!;
+      if (deadline!.hasPassed || awaitedMs <= 0) return;
       const timeoutMs = deadline!.leftMs;
-      const beginByMs = deadlines.onClockOf(to, timeoutMs);
+      const beginByMs = deadlines.onClockOf(to, Math.min(timeoutMs, awaitedMs));
       send(to, { type: 'forward', request, put: { ...put, timeoutMs }, scope, beginByMs, path });
     },
     reply: (request, reply) => this.putReplies.answer(request, reply),

@@ -172,6 +172,7 @@ port('welcomes whoever says HELLO in time', () => {
         ringVersion: 4,
         addresses: ['ws://10.0.0.1:7400'],
         nowMs: 1_760_000_000_000,
+        clockMs: 0,
       },
     ],
   ]);
