@@ -353,26 +353,29 @@ generations('a touch never undoes a concurrent save, logout or regeneration', as
     regenerate: sessionOf('g2'),
     destroy: null,
   };
-  for (const condition of [...CONDITIONS, { skewMs: 2000, ageMs: 330_000 }]) {
-    const { skewMs, ageMs = 0, prefix = ORDINARY } = condition;
-    await simulatedStrong(async (cluster) => {
-      const viewer = serverOf(cluster, { skewMs, prefix, ...ALWAYS });
-      const other = serverOf(cluster, { at: 1, skewMs: -skewMs, prefix });
-      const creator = serverOf(cluster, { skewMs: -ageMs, prefix });
-      const changes = { ...other, save: (sid) => other.save(sid, { count: 1 }) };
-      for (const [change, result] of Object.entries(results)) {
-        for (let lateMs = -4; lateMs <= 4; lateMs += 1) {
-          const sid = `${change} ${lateMs}`;
-          await creator.create(sid);
-          await Promise.all([
-            cluster.after(-lateMs).then(() => viewer.replace(sid, 'g1', viewed())),
-            cluster.after(lateMs).then(() => changes[change](sid)),
-          ]);
-          assert.deepEqual(await viewer.get(sid), result, `${sid} ${JSON.stringify(condition)}`);
-        }
-      }
-    });
-  }
+  // Between sites, both conditional puts succeed.
+  const twoSites = { sites: ['eu', 'eu', 'eu', 'us', 'us', 'us'], siteDelayMs: 50 };
+  const race = async (cluster, { skewMs = 2000, ageMs = 0, prefix = ORDINARY }) => {
+    const viewer = serverOf(cluster, { skewMs, prefix, ...ALWAYS });
+    const other = serverOf(cluster, { at: 3, skewMs: -skewMs, prefix });
+    const creator = serverOf(cluster, { skewMs: -ageMs, prefix });
+    const changes = { ...other, save: (sid) => other.save(sid, { count: 1 }) };
+    for (const [change, result] of Object.entries(results)) {
+      const sid = `${change} ${skewMs} ${ageMs}`;
+      await creator.create(sid);
+      await cluster.after(200);
+      await Promise.all([viewer.replace(sid, 'g1', viewed()), changes[change](sid)]);
+      await cluster.after(200);
+      assert.deepEqual(await viewer.get(sid), result, prefix + sid);
+    }
+  };
+  const raceAll = async (cluster) => {
+    await cluster.after(5000);
+    const ages = [0, 330_000, 600_000].map((ageMs) => ({ ageMs }));
+    for (const condition of [...ages, { skewMs: -2000 }, { prefix: STRONG }])
+      await race(cluster, condition);
+  };
+  await simulated(raceAll, 6, [], [{ prefix: STRONG, home: 'eu' }], twoSites);
 });
 
 generations('a touch obeys touchAfterMs, and writes only its cookie', () =>

@@ -154,7 +154,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
         'length >= 0) return answerAll()',
       ],
     ],
-    story: ['test/sim/flush-stories', 'missed its quorum'],
+    story: ['test/sim/flush-stories', 'a quorum has the keys'],
   },
   // Seeds have no session store.
   {
@@ -165,6 +165,11 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   {
     name: 'a touch by Fastify that is ranked like a save',
     changes: [['src/client/session-generations', 'touched ? (stored.rank', 'false ? (stored.rank']],
+    story: ['test/client/session-generations', 'a touch never undoes'],
+  },
+  {
+    name: 'a touch by Fastify of an old session that is dated like a save',
+    changes: [['src/client/session-generations', ' - TOUCH_LAG_MS', '']],
     story: ['test/client/session-generations', 'a touch never undoes'],
   },
   {

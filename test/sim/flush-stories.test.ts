@@ -143,30 +143,19 @@ story('a set is spared that reaches its key just before the delete', async (clus
   assert.deepEqual(await keysAt(redis), keys.toSorted());
 });
 
-story(
-  'an old value does not outlast a flush behind a set that missed its quorum',
-  async (cluster, redis) => {
-    const { world, after } = cluster;
-    await redis('SET k before');
-    const [owner] = world.hosts[0].node.ringView.ownersOf(keyOfText('k'));
-    const at = world.hosts.findIndex(({ id }) => id === owner);
-    const finish = await heldFlush(cluster, at);
-    // The link breaks between the set's read and its replication.
-    const { flushes } = world.hosts[at].node;
-    let mend;
-    flushes.renewed = (key) => {
-      Object.getPrototypeOf(flushes).renewed.call(flushes, key);
-      mend = world.cutOff([world.hosts[at]]);
-    };
-    void redisAt(world, at)('SET k after');
-    await after(10);
-    mend();
-    assert.equal(await finish(), '+OK');
-    world.crash(world.hosts[at]);
-    await after(3000);
-    assert.equal(await redisAt(world, (at + 1) % 3)('GET k'), '$after');
-  },
-);
+story('a flush succeeds only once a quorum has the keys that it spares', async (cluster, redis) => {
+  const { world } = cluster;
+  await redis('SET k before');
+  const [owner] = world.hosts[0].node.ringView.ownersOf(keyOfText('k'));
+  const host = world.hosts.find(({ id }) => id === owner);
+  const finish = await heldFlush(cluster, world.hosts.indexOf(host));
+  await redis('SET k after');
+  // The links break between the delete's read and its write.
+  const { flushes } = host.node;
+  const spares = flushes.spares.bind(flushes);
+  flushes.spares = (...args) => (world.cutOff([host]), spares(...args));
+  assert.match(await finish(), /^-UNKNOWN/);
+});
 
 story('a flush whose node has crashed is forgotten', async (cluster) => {
   const { world, after } = cluster;
