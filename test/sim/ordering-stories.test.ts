@@ -181,6 +181,13 @@ stories('a delete with R = 1 and W = 1 needs no second owner', () =>
   }),
 );
 
+stories('a last-write-wins delete has no condition, which a node would reject', () =>
+  besideOrderer(async ({ clients: [db] }) => {
+    await db.delete('k', { lastWriteWins: true });
+    assert.deepEqual((await db.get('k')).values, []);
+  }),
+);
+
 stories('an ifAbsent put from a slow clock is not hidden by the delete before it', () =>
   besideOrderer(async ({ clients: [db] }) => {
     await db.delete('k');

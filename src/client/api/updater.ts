@@ -262,14 +262,15 @@ const mayDegrade = ({ merge, options: { ifAbsent, ifContext, lastWriteWins } }: 
 
 /**
  * The condition under which a delete follows `read`. There is none for a strong key, a counter or a
- * collection, nor beside the caller's own. A node checks it with its usual R, which R = 1 must not need.
+ * collection, nor if the caller's own condition or timestamps decide. A node checks it with its
+ * usual R, which a delete with R = 1 must not need.
  */
 const conditionOn = (
   read: Values | undefined,
-  { ifAbsent, ifContext, r }: UpdateOptions,
+  { ifAbsent, ifContext, lastWriteWins, r }: UpdateOptions,
 ): Pick<UpdateOptions, 'ifAbsent' | 'ifContext'> | undefined => {
   if (read === undefined || read.version !== undefined || read.content !== undefined) return;
-  if (ifAbsent || ifContext || r === 1) return undefined;
+  if (ifAbsent || ifContext || lastWriteWins || r === 1) return undefined;
   // Two deletes of an absent key do not conflict.
   return read.state === 'found' ? { ifContext: true } : { ifAbsent: true };
 };

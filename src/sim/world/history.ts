@@ -200,7 +200,11 @@ export class History {
 
   /** Adds the deletes that an `ifAbsent` put may have found, and replaced unasked (A12). */
   #withDeletesReplaced(key: string, present: readonly string[]): readonly string[] {
-    const known = this.pastOf([...present, ...(this.#forgotten.get(key) ?? []), ...this.#expiredOf(key)]);
+    const known = this.pastOf([
+      ...present,
+      ...(this.#forgotten.get(key) ?? []),
+      ...this.#expiredOf(key),
+    ]);
     const ofKey = this.ofKey(key).filter(({ outcome }) => outcome !== 'refused');
     // A put whose outcome is unknown may have begun at any later time.
     const untilMs = Math.max(
@@ -208,7 +212,9 @@ export class History {
         .filter(({ name, onlyIf }) => onlyIf === 'absent' && known.has(name))
         .map(({ outcome, endedMs }) => (outcome === 'applied' ? endedMs : Infinity)),
     );
-    const deletes = ofKey.filter(({ kind, startedMs }) => kind === 'delete' && startedMs <= untilMs);
+    const deletes = ofKey.filter(
+      ({ kind, startedMs }) => kind === 'delete' && startedMs <= untilMs,
+    );
     return [...present, ...deletes.map(({ name }) => name)];
   }
 

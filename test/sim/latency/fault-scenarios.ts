@@ -74,6 +74,23 @@ const ownReads: Application = async (testbed) => {
   return { get: (random) => client.get(anyKey('read', random)) };
 };
 
+/** A node forwards these calls to the one that orders their key. Each finds its key unused. */
+const conditions: Application = async (testbed) => {
+  const client = clientOf(testbed);
+  let keys = 0;
+  const afterPut = (call: (key: string, context: Uint8Array) => Promise<unknown>) => async () => {
+    const key = `key:${keys++}`;
+    return call(key, (await client.put(key, VALUE)).context);
+  };
+  return {
+    'ifAbsent put': () => client.put(`key:${keys++}`, VALUE, { ifAbsent: true }),
+    'put, ifContext': afterPut((key, context) =>
+      client.put(key, VALUE, { context, ifContext: true }),
+    ),
+    'put, delete': afterPut((key) => client.delete(key)),
+  };
+};
+
 type Setting = {
   readonly nodes: number;
   readonly perSecond: number;
@@ -106,11 +123,16 @@ const scenario = (nodes: number, perSecond: number, fault: FaultName, place?: Pl
   run: runOf(sixKinds, { nodes, perSecond, fault, place }),
 });
 
-/** Another application runs alone on three nodes, and its node has the fault. */
-const alone = (name: string, application: Application, fault: FaultName): Scenario => ({
+/** Another application runs alone on three nodes. By default its node has the fault. */
+const alone = (
+  name: string,
+  application: Application,
+  fault: FaultName,
+  place: Place = "the client's node",
+): Scenario => ({
   name,
   spread: 'narrow',
-  run: runOf(application, { nodes: 3, perSecond: 300, fault, place: "the client's node" }),
+  run: runOf(application, { nodes: 3, perSecond: 300, fault, place }),
 });
 
 /** In each of these, a mechanism acts that the other scenarios do not need. */
@@ -118,6 +140,8 @@ const MECHANISM_SCENARIOS: readonly Scenario[] = [
   scenario(3, 300, 'a CPU quota', "the client's node"),
   alone('sessions alone beside a frozen node', sessions, 'frozen'),
   alone("a client's own reads beside pauses", ownReads, 'pauses'),
+  alone('conditions beside pauses of another node', conditions, 'pauses', 'another node'),
+  alone('conditions beside another frozen node', conditions, 'frozen', 'another node'),
 ];
 
 /** Each fault meets both rates, and strikes the client's node at one of them. */
