@@ -10,13 +10,12 @@ import type { Turns } from '../node/runtime/turns/turns.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import { badArgument } from '../wire/fields.ts';
 import type { DataQuery, DataRequest, DataWrite, Followed } from './data/data-messages.ts';
-import { bytesOfBase64 } from './data/value-text.ts';
 import { changeEntry, command } from './queries/collection-entries.ts';
 import { followRows } from './queries/group-rows.ts';
 import { KeySearch } from './queries/key-search.ts';
 import { followKey } from './queries/open-key.ts';
 import type { Opened } from './queries/open-key.ts';
-import { TIMEOUT_MS, keyNamed } from './queries/query.ts';
+import { TIMEOUT_MS, decoded, keyNamed } from './queries/query.ts';
 import type { QueryRun } from './queries/query.ts';
 import { replaceValue } from './queries/replace-value.ts';
 
@@ -63,9 +62,9 @@ export class DataSession {
     if (request?.type === 'follow') return this.#follow(request.query, request.seen);
     if (this.#parts.writes !== 'allowed')
       throw new Error('writing from the page needs --allow-faults');
-    await this.#write(request).catch(withOutcome);
+    const outcome = await this.#write(request).catch(withOutcome);
     for (const wake of this.#awaitingWrite) wake();
-    return 'applied';
+    return outcome === 'exists' ? outcome : 'applied';
   }
 
   close(): void {
@@ -190,13 +189,4 @@ const withOutcome = (error: Error): never => {
   const isUnknown = error instanceof CoterieError && error.outcome === 'unknown';
   const outcome = isUnknown ? 'It may or may not have been written' : 'Nothing was written';
   throw new Error(`${outcome}: ${error.message}`, { cause: error });
-};
-
-const decoded = (text: unknown, what: string): Uint8Array => {
-  try {
-    if (typeof text === 'string') return bytesOfBase64(text);
-  } catch {
-    // The message of atob does not say which field is meant.
-  }
-  throw badArgument(what, 'base64', text);
 };

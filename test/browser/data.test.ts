@@ -3,6 +3,7 @@ import * as assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { inspect, isDeepStrictEqual } from 'node:util';
 import { launchChromium } from '../../bench/support/chromium.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { sortKey } from '../../src/client/index.ts';
@@ -337,6 +338,112 @@ data('the entries of a collection in another database are added, edited and remo
   assert.deepEqual(await panel('value').locator('td.key').allInnerTexts(), ['ann', '2.5']);
 });
 
+const entry = (text) => panel('value').locator('tbody tr', { hasText: text });
+const box = (name) => panel('value').getByLabel(name, { exact: true });
+const enter = async (name, text) => {
+  await box(name).fill(text);
+  await page.keyboard.press('Enter');
+};
+const becomes = (read, expected) => {
+  let found;
+  return eventually(
+    () => inspect({ expected, found }),
+    async () => isDeepStrictEqual((found = await read()), expected),
+    { withinMs: 15_000 },
+  );
+};
+/** Answers the question that `action` must cause, and returns its text. */
+const answering = async (answer, action) => {
+  const asked = page.waitForEvent('dialog').then(async (dialog) => {
+    await dialog[answer]();
+    return dialog.message();
+  });
+  return (await Promise.all([asked, action()]))[0];
+};
+
+data('CBOR entries are changed by their bytes, and edited only if they encode again', async () => {
+  const people = db.mapOf('people', { codec: cbor() });
+  await people.set('ada', { name: 'Ada', age: 36 });
+  await people.set('dated', { at: new Date(0) });
+  await db.operate('people', [['hset', 'binary', Uint8Array.of(0xff, 0)]]);
+  await visit('open', { key: 'people' });
+  await button('edit', entry('Ada')).click();
+  await enter('value', (await box('value').inputValue()).replace('36', '37'));
+  await entry('37').waitFor();
+  assert.deepEqual(await people.get('ada'), { name: 'Ada', age: 37 });
+  for (const name of ['dated', 'binary']) assert.ok(await button('edit', entry(name)).isDisabled());
+
+  const members = [{ id: 1 }, { at: new Date(0) }].map((member) => cbor().encode(member));
+  await db.operate('ranks', [['zadd', 1, members[0], 2, members[1]]]);
+  await visit('open', { key: 'ranks' });
+  for (const [member, score] of Object.entries({ id: '3.5', Date: '4.5' })) {
+    await button('edit', entry(member)).click();
+    await enter('score', score);
+    await entry(score).waitFor();
+  }
+  const { results } = await db.operate('ranks', [['zcard'], ['zrank', members[1]]]);
+  assert.deepEqual(results, [2n, 1n]);
+  await answering('accept', () => button('remove', entry('Date')).click());
+  await entry('Date').waitFor({ state: 'detached' });
+});
+
+data('values are stored and shown as typed, and only a field has escapes', async () => {
+  const typed = String.raw`{"say":"a \"b\"", "path":"C:\temp"}`;
+  await db.mapOf('typed:map').set('first', 'x');
+  await visit('open', { key: 'typed:map' });
+  await box('field').fill(String.raw`a\tb`);
+  await enter('value', `${typed}\nsecond line`);
+  await becomes(() => db.mapOf('typed:map').get('a\tb'), `${typed}\nsecond line`);
+  await db.setOf('typed:set').add('first');
+  await visit('open', { key: 'typed:set' });
+  await enter('member', typed);
+  await entry(typed).waitFor();
+  assert.ok(await db.setOf('typed:set').has(typed));
+});
+
+data('entries that are typed while others are written are all stored, in order', async () => {
+  const slowDown = (delayMs) =>
+    nodes.open.client().admin('fault.apply', { fault: { type: 'slow-disk', delayMs } });
+  await db.listOf('words').push('zero');
+  await visit('open', { key: 'words' });
+  await box('element').focus();
+  await slowDown(100);
+  await page.keyboard.type('one\ntwo\nthree\n', { delay: 60 });
+  await page.keyboard.type('4\n5\n6\n');
+  await slowDown(0);
+  const cells = () => panel('value').locator('td.key').allInnerTexts();
+  await becomes(cells, ['zero', 'one', 'two', 'three', '4', '5', '6']);
+  assert.equal(await panel('value').locator('th').last().innerText(), 'remove');
+});
+
+data('a field is overwritten only after a question, and is looked up and renamed', async () => {
+  const map = db.mapOf('wide');
+  const fields = Array.from({ length: 60 }, (_, n) => [`f${n}`, n]);
+  await db.operate('wide', [['hset', 'zebra', 'stripes', ...fields.flat()]]);
+  await visit('open', { key: 'wide' });
+  assert.match(await answering('dismiss', () => enter('field', 'zebra')), /zebra exists/);
+  await becomes(() => box('field').inputValue(), 'zebra');
+  assert.equal(await map.get('zebra'), 'stripes');
+  await answering('accept', () => enter('value', 'black'));
+  await enter('whole name to look up', 'zebr');
+  await says('value', 'No field found');
+  await enter('whole name to look up', 'zebra');
+  await button('edit', entry('black')).click();
+  await enter('field', 'okapi');
+  await becomes(() => Promise.all([map.get('zebra'), map.get('okapi')]), [undefined, 'black']);
+
+  await db.operate('laps', [['zadd', 1, 'ann', 2, 'bob']]);
+  await visit('open', { key: 'laps' });
+  await enter('whole name to look up', 'bob');
+  await becomes(() => panel('value').locator('td:not(.number)').allInnerTexts(), ['1', 'bob', '2']);
+  await button('edit').click();
+  await box('member').fill('rob');
+  await enter('score', 'many');
+  await says('value', 'not a valid float');
+  assert.deepEqual((await db.operate('laps', [['zrank', 'bob']])).results, [1n]);
+  await button('cancel').click();
+});
+
 data('an increment is one request, with its write nested below it', async () => {
   await page.goto(`${nodes.open.inspectorUrl}#requests`);
   const rows = panel('requests').locator('tr', { hasText: 'passed on' });
@@ -412,16 +519,16 @@ data("with a tokens file, keys show only while the page has an admin's token", a
     security: { tokensFile },
   });
   await nodes.guarded.client().put('session:hush', 'x');
-  const enter = async (token) => {
+  const signIn = async (token) => {
     await page.getByLabel("an admin's token").fill(token);
     await page.keyboard.press('Enter');
   };
   await visit('guarded');
   await page.getByText("Keys and values need an admin's token").waitFor();
-  await enter('wrong');
+  await signIn('wrong');
   await page.getByText('That token is unknown here').waitFor();
   assert.doesNotMatch(frames.join(), /hush/);
-  await enter('größe 1');
+  await signIn('größe 1');
   await says('search', 'session:hush');
   writeFileSync(tokensFile, JSON.stringify({ tokens: [] }));
   nodes.guarded.reload();

@@ -209,7 +209,7 @@ sessions('of equal elements of a list, the chosen one is removed or none', async
       key: 'list',
       collection: 'list',
       action,
-      cells: [cell],
+      bytes: [btoa(cell)],
       index,
     });
   for (const cell of 'abaca') await change('add', cell);
@@ -219,7 +219,7 @@ sessions('of equal elements of a list, the chosen one is removed or none', async
   );
   await change('remove', 'a', 4);
   await change('remove', 'a', 0);
-  await change('prepend', '\\xff"');
+  await change('prepend', '\xff"');
   const { page } = (await follow({ type: 'key', key: 'list' })).result;
   assert.deepEqual(
     page.entries.flatMap(({ cells }) => cells),

@@ -33,17 +33,28 @@ export type DataQuery =
       /** The `next` of the page before. */
       readonly start?: string | undefined;
     }
-  /** `start` is the `next` of the page of entries before. */
-  | ({ readonly type: 'key'; readonly start?: string | undefined } & KeyName);
+  | ({
+      readonly type: 'key';
+      /** The `next` of the page of entries before. */
+      readonly start?: string | undefined;
+      /** The only field or member to list, in base64. */
+      readonly sought?: string | undefined;
+    } & KeyName);
 
-/** A change of a collection. `add` also replaces a field's value or a member's score. */
+/** A change of a collection. All bytes are in base64. */
 export type EntryChange = {
   readonly action: 'add' | 'prepend' | 'remove';
-  /** The escaped member, field or element, and its value or score. */
-  readonly cells: readonly string[];
+  /** The member, field or element, and its value or score. */
+  readonly bytes: readonly string[];
   /** Where the element stood, which tells equal ones in a list apart. */
   readonly index?: number;
+  /** The field or member that `add` replaces, also under another name. */
+  readonly edited?: string | undefined;
+  /** Without it, `add` leaves any other existing field or score alone, and answers `exists`. */
+  readonly overwrites?: boolean;
 };
+
+export type WriteOutcome = 'applied' | 'exists';
 
 export type DataWrite =
   | ({
@@ -100,9 +111,15 @@ export type SearchResult = {
   readonly failure?: string | undefined;
 };
 
+export type Entry = {
+  /** Previews, which are only for reading. */
+  readonly cells: readonly string[];
+  /** Each cell in base64, or null if it is too large to be sent. */
+  readonly bytes: readonly (string | null)[];
+};
+
 export type EntryPage = {
-  /** The cells are escaped. Those from `cutFrom` on may be only a beginning. */
-  readonly entries: readonly { readonly cells: readonly string[]; readonly cutFrom?: number }[];
+  readonly entries: readonly Entry[];
   /** In a list or a sorted set, the index of the first entry. */
   readonly first: number;
   /** Absent on the last page. */

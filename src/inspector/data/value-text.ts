@@ -1,22 +1,39 @@
 /** The bytes of a value as text, JSON, CBOR and hex, and back. */
 import { decodeCbor } from '../../client/small-cbor.ts';
 import { bytesOfString, hexOf, showBytes } from '../../core/base/ids.ts';
+import { unescapeKey } from '../../core/base/key-text.ts';
 import { isBytes, isDate } from '../../core/base/realms.ts';
 
 export const FORMATS = ['text', 'JSON', 'hex'] as const;
 export type Format = (typeof FORMATS)[number];
 
 const HEX_LINE_BYTES = 8;
+const UNPRINTABLE = /[\p{C}\p{Zl}\p{Zp}]/u;
 const CBOR_BYTES_MAX = 32 * 1024;
 /** Deeper levels are indented no further, so that the text grows only linearly. */
 const INDENT_LEVELS_MAX = 12;
 
-/** At most `bytesMax` of a value, escaped as keys are. Quotes stay, since JSON is full of them. */
+/** A name, escaped as keys are. Quotes need no escape to be read back. */
+export const escapedName = (name: Uint8Array): string => showBytes(name).replaceAll('\\"', '"');
+
+/** Reads an escaped name. The error names it as `what`. */
+export const bytesOfName = (text: string, what: string): Uint8Array => {
+  const bytes = unescapeKey(text);
+  if (bytes !== undefined) return bytes;
+  throw new RangeError(
+    `a backslash in ${what} is not a valid escape. Write \\\\ for a backslash, or \\xff for a byte.`,
+  );
+};
+
+/** At most `bytesMax` of a value on one line. It is escaped unless it is printable text. */
 export const previewOf = (value: Uint8Array, bytesMax: number): string => {
   const cbor = cborTextOf(value);
-  const shown = cbor === undefined ? value : new TextEncoder().encode(`CBOR ${cbor}`);
-  const text = showBytes(shown.subarray(0, bytesMax)).replaceAll('\\"', '"');
-  return shown.length > bytesMax ? `${text}…` : text;
+  const whole = cbor === undefined ? value : new TextEncoder().encode(`CBOR ${cbor}`);
+  const shown = whole.subarray(0, bytesMax);
+  const isCut = shown.length < whole.length;
+  const text = textOf(shown, isCut ? 'beginning' : 'whole');
+  const line = text === undefined || UNPRINTABLE.test(text) ? escapedName(shown) : text;
+  return isCut ? `${line}…` : line;
 };
 
 /** An object or a list of the codec `cbor`, written much as JSON. Undefined for any other bytes. */
@@ -65,6 +82,14 @@ export const isJson = (text: string): boolean => {
   }
 };
 
+export const checkJson = (typed: string): void => {
+  try {
+    JSON.parse(typed);
+  } catch (error) {
+    throw new RangeError(`this is not JSON: ${(error as Error).message}`, { cause: error });
+  }
+};
+
 const JSON_TOKEN = /"(?:[^"\\]|\\.)*"?|\[\s*\]|\{\s*\}|\s+|[[\]{},:]/gs;
 
 /** Changes only white space: parsing and writing would round large numbers and reorder members. */
@@ -105,11 +130,7 @@ export const hexDump = (bytes: Uint8Array): string =>
 /** What was typed in `format`. Throws an Error whose message says what is wrong with it. */
 export const bytesOfTyped = (typed: string, format: Format): Uint8Array => {
   if (format !== 'hex') {
-    try {
-      if (format === 'JSON') JSON.parse(typed);
-    } catch (error) {
-      throw new RangeError(`this is not JSON: ${(error as Error).message}`, { cause: error });
-    }
+    if (format === 'JSON') checkJson(typed);
     return new TextEncoder().encode(typed);
   }
   const digits = typed.replace(/\s/g, '');

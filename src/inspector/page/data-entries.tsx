@@ -1,61 +1,45 @@
-/** One page of a collection or of a mergeable value, and the form that changes a collection. */
-import { useRef, useState } from 'preact/hooks';
+/** One page of a collection or of a mergeable value, with the forms that search and change it. */
+import { useEffect, useState } from 'preact/hooks';
 import type { CollectionType } from '../../core/datatypes/content.ts';
-import type { EntryChange, EntryPage } from '../data/data-messages.ts';
-
-const COLUMNS = {
-  set: ['member'],
-  map: ['field', 'value'],
-  'sorted-set': ['member', 'score'],
-  list: ['element'],
-  mergeable: ['item', 'value'],
-};
+import type { Entry, EntryChange, EntryPage, WriteOutcome } from '../data/data-messages.ts';
+import { bytesOfCell } from '../data/entry-text.ts';
+import { base64Of } from '../data/value-text.ts';
+import { NameField, Trouble } from './data-bits.tsx';
+import { COLUMNS, EntryForm, draftOf, encodingOf } from './data-entry-form.tsx';
+import type { EntryDraft } from './data-entry-form.tsx';
 
 export const Entries = (props: {
-  readonly type: CollectionType | 'mergeable';
+  /** Undefined for a mergeable value. */
+  readonly type: CollectionType | undefined;
   readonly page: EntryPage;
-  /** Resolves to whether the change was applied. Undefined where none is allowed. */
-  readonly change: ((change: EntryChange) => Promise<boolean>) | undefined;
+  /** Names the page, so that another one is shown from its top. */
+  readonly start: string | undefined;
+  /** Lists only the field or member with these bytes, or again all of them. */
+  readonly seek: (base64: string | undefined) => void;
+  /** Undefined where no change is allowed. */
+  readonly change: ((change: EntryChange) => Promise<WriteOutcome>) | undefined;
 }) => {
   const { type, page, change } = props;
-  const columns = COLUMNS[type];
+  const columns = COLUMNS[type ?? 'mergeable'];
   const isOrdered = type === 'list' || type === 'sorted-set';
-  const [typed, setTyped] = useState<readonly string[]>(['', '']);
-  const secondField = useRef<HTMLInputElement>(null);
-  const add = async (event: Event, action: 'add' | 'prepend'): Promise<void> => {
-    event.preventDefault();
-    if (await change?.({ action, cells: typed })) setTyped(['', '']);
+  const [draft, setDraft] = useState<EntryDraft | undefined>(undefined);
+  const [refusal, setRefusal] = useState<string | undefined>(undefined);
+  const remove = ({ cells, bytes }: Entry, index: number): void => {
+    // The rows are live, so another one may have moved under the pointer.
+    if (!confirm(`Remove ${cells[0]}?`)) return;
+    setRefusal(undefined);
+    change?.({ action: 'remove', bytes: [bytes[0]!], index }).catch((error: Error) =>
+      setRefusal(error.message),
+    );
   };
-  const edit = (cells: readonly string[]): void => {
-    setTyped(cells);
-    secondField.current?.focus();
-  };
-  const isBlank = typed.join('') === '';
   return (
     <>
-      {change && (
-        <form class="data-bar" onSubmit={(event) => void add(event, 'add')}>
-          {columns.map((column, at) => (
-            <input
-              ref={at === 1 ? secondField : null}
-              class="filter"
-              placeholder={column}
-              aria-label={column}
-              value={typed[at]}
-              onInput={(event) => setTyped(typed.with(at, event.currentTarget.value))}
-            />
-          ))}
-          <button class="primary" disabled={isBlank}>
-            {type === 'list' ? 'append' : type === 'set' ? 'add' : 'set'}
-          </button>
-          {type === 'list' && (
-            <button disabled={isBlank} onClick={(event) => void add(event, 'prepend')}>
-              prepend
-            </button>
-          )}
-        </form>
+      {type && type !== 'list' && <Lookup type={type} seek={props.seek} refuse={setRefusal} />}
+      {type && change && (
+        <EntryForm type={type} draft={draft} setDraft={setDraft} change={change} />
       )}
-      <div class="scroll tall" tabIndex={0}>
+      <Trouble text={refusal} />
+      <div class="scroll tall" tabIndex={0} key={props.start}>
         <table class="rows entries">
           <thead>
             <tr>
@@ -63,31 +47,25 @@ export const Entries = (props: {
               {columns.map((column) => (
                 <th>{column}</th>
               ))}
-              {change && <th class="number">change</th>}
+              {change && <th class="number">{columns.length > 1 ? 'change' : 'remove'}</th>}
             </tr>
           </thead>
           <tbody>
-            {page.entries.map(({ cells, cutFrom }, at) => (
+            {page.entries.map((entry, at) => (
               <tr>
                 {isOrdered && <td class="muted">{page.first + at}</td>}
-                {cells.map((cell) => (
+                {entry.cells.map((cell) => (
                   <td class="key">{cell || <i class="muted">empty</i>}</td>
                 ))}
-                {change && (
+                {type && change && (
                   <td class="number">
-                    {cells.length > 1 && (
-                      <button disabled={cutFrom !== undefined} onClick={() => edit(cells)}>
-                        edit
-                      </button>
+                    {columns.length > 1 && (
+                      <EditButton draft={draftOf(type, entry)} edit={setDraft} />
                     )}{' '}
                     <button
                       class="danger"
-                      disabled={cutFrom === 0}
-                      onClick={() => {
-                        // The rows are live, so another one may have moved under the pointer.
-                        if (confirm(`Remove ${cells[0]}?`))
-                          void change({ action: 'remove', cells, index: page.first + at });
-                      }}
+                      disabled={entry.bytes[0] === null}
+                      onClick={() => remove(entry, page.first + at)}
                     >
                       remove
                     </button>
@@ -97,7 +75,60 @@ export const Entries = (props: {
             ))}
           </tbody>
         </table>
+        {page.entries.length === 0 && <p class="muted pad">No {columns[0]} found.</p>}
       </div>
     </>
+  );
+};
+
+const EditButton = (props: {
+  readonly draft: EntryDraft | undefined;
+  readonly edit: (draft: EntryDraft | undefined) => void;
+}) => (
+  <button
+    disabled={props.draft === undefined}
+    title={props.draft ? undefined : 'only text, and CBOR of plain JSON data, up to 2 KiB'}
+    onClick={() => props.edit(props.draft)}
+  >
+    edit
+  </button>
+);
+
+const Lookup = (props: {
+  readonly type: CollectionType;
+  readonly seek: (base64: string | undefined) => void;
+  readonly refuse: (reason: string | undefined) => void;
+}) => {
+  const { type, seek, refuse } = props;
+  const [typed, setTyped] = useState('');
+  // The box is empty when it appears again.
+  useEffect(() => () => seek(undefined), []);
+  const lookUp = (text: string): void => {
+    refuse(undefined);
+    try {
+      const bytes = bytesOfCell({ text, encoding: encodingOf(type, 0) });
+      seek(text === '' ? undefined : base64Of(bytes));
+    } catch (error) {
+      refuse((error as Error).message);
+    }
+  };
+  return (
+    <form
+      class="data-bar"
+      onSubmit={(event) => {
+        event.preventDefault();
+        lookUp(typed);
+      }}
+    >
+      <NameField
+        label="whole name to look up"
+        typed={typed}
+        setTyped={(text) => {
+          setTyped(text);
+          if (text === '') lookUp('');
+        }}
+      />
+      <button>look up</button>
+    </form>
   );
 };

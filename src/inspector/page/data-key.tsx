@@ -36,7 +36,8 @@ export const OpenKey = (props: {
   const { name } = props;
   const [starts, setStarts] = useState<readonly string[]>([]);
   const start = starts.at(-1);
-  const live = useLive<KeyResult>({ type: 'key', ...name, start });
+  const [sought, setSought] = useState<string | undefined>(undefined);
+  const live = useLive<KeyResult>({ type: 'key', ...name, start, sought });
   const { version = '', result, trouble, atMs = 0, isStale } = live;
   const [draft, setDraft] = useState<Draft | undefined>(undefined);
   const [refusal, setRefusal] = useState<string | undefined>(undefined);
@@ -55,19 +56,15 @@ export const OpenKey = (props: {
   };
   const edit = (bytes: Uint8Array): void =>
     begin({ type: 'edit', bytes, context, hadExpiry: isFound && ttlMs !== undefined });
-  const write = async (request: DataWrite): Promise<boolean> => {
-    if (isWriting.current) return false;
+  const write = async (request: DataWrite): Promise<void> => {
+    if (isWriting.current) return;
     isWriting.current = true;
     try {
       await askData(request);
-      // The form of a collection keeps the focus for the next entry.
-      if (request.type === 'entry') setRefusal(undefined);
-      else begin(undefined);
+      begin(undefined);
       if (draft?.type === 'delete' || !isFound) props.onCreatedOrDeleted();
-      return true;
     } catch (error) {
       setRefusal((error as Error).message);
-      return false;
     } finally {
       isWriting.current = false;
     }
@@ -162,12 +159,17 @@ export const OpenKey = (props: {
         {page && (
           <>
             <Entries
-              key={start}
-              type={collection ?? 'mergeable'}
+              key={collection}
+              type={collection}
               page={page}
+              start={start}
+              seek={(bytes) => {
+                setSought(bytes);
+                setStarts([]);
+              }}
               change={
-                isIdle && collection
-                  ? (change) => write({ type: 'entry', collection, ...name, ...change })
+                mayWrite && collection
+                  ? (change) => askData({ type: 'entry', collection, ...name, ...change })
                   : undefined
               }
             />

@@ -1,6 +1,6 @@
 /** The tree of keys and groups in the Data view. */
 import { signal } from '@preact/signals';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import { DATABASE_COUNT } from '../../core/base/databases.ts';
 import type { SearchResult, TreeRow } from '../data/data-messages.ts';
 import { Empty, Panel } from './bits.tsx';
@@ -19,7 +19,8 @@ export const Tree = () => {
   const { find = '', db = '0' } = place.value;
   const [typed, setTyped] = useState(find);
   const [shown, setShown] = useState(TOP);
-  useEffect(() => {
+  // A later effect would erase what is typed right after Enter.
+  useLayoutEffect(() => {
     setTyped(find);
     setShown(TOP);
   }, [find, db]);

@@ -2,18 +2,20 @@
 import type { Client, KeyInput } from '../../client/api/client.ts';
 import { succeeded } from '../../client/calls/commands.ts';
 import type { CommandInput, Result } from '../../client/calls/commands.ts';
+import { sameBytes } from '../../core/base/bytes.ts';
 import { byteString } from '../../core/base/ids.ts';
 import { isBytes } from '../../core/base/realms.ts';
 import { isCollection } from '../../core/datatypes/collections.ts';
 import type { CollectionType } from '../../core/datatypes/content.ts';
 import { badArgument } from '../../wire/fields.ts';
 import { PAGE_ROWS } from '../data/data-messages.ts';
-import type { DataWrite, EntryPage } from '../data/data-messages.ts';
+import type { DataWrite, EntryPage, WriteOutcome } from '../data/data-messages.ts';
 import { byOrder } from '../data/key-tree.ts';
-import { previewOf } from '../data/value-text.ts';
-import { TIMEOUT_MS, bytesNamed, keyNamed } from './query.ts';
+import { base64Of, escapedName, previewOf } from '../data/value-text.ts';
+import { TIMEOUT_MS, decoded, keyNamed } from './query.ts';
 
 type Entry = readonly Uint8Array[];
+type EntryWrite = Extract<DataWrite, { readonly type: 'entry' }>;
 
 /** A page begins `skip` entries after the cursor of a scan. A range has the cursor 0. */
 export type PageStart = { readonly cursor: number; readonly skip: number };
@@ -24,6 +26,8 @@ export const COLLECTIONS = {
   'sorted-set': { redisType: 'zset', count: 'zcard', read: 'zrange', add: 'zadd', remove: 'zrem' },
   list: { redisType: 'list', count: 'llen', read: 'lrange', add: 'rpush', remove: 'lrem' },
 } as const;
+
+const LOOKUPS = { set: 'sismember', map: 'hget', 'sorted-set': 'zscore' } as const;
 
 const CELL_BYTES_MAX = 2048;
 
@@ -42,15 +46,20 @@ export const pageStartOf = (text = '0 0'): PageStart => {
   return { cursor: Number(cursor), skip: Number(skip) };
 };
 
-/** `rest` are the entries from the start on. */
-export const entryPageOf = (rest: readonly Entry[], { cursor, skip }: PageStart): EntryPage => ({
-  entries: rest.slice(0, PAGE_ROWS).map((entry) => {
-    const cutFrom = entry.findIndex(({ length }) => length > CELL_BYTES_MAX);
-    return {
-      cells: entry.map((cell) => previewOf(cell, CELL_BYTES_MAX)),
-      ...(cutFrom >= 0 && { cutFrom }),
-    };
-  }),
+/** `rest` are the entries from the start on. Only the first cell of a map's entry is a name. */
+export const entryPageOf = (
+  rest: readonly Entry[],
+  { cursor, skip }: PageStart,
+  type?: CollectionType,
+): EntryPage => ({
+  entries: rest.slice(0, PAGE_ROWS).map((entry) => ({
+    cells: entry.map((cell, at) =>
+      type === 'map' && at === 0 && cell.length <= CELL_BYTES_MAX
+        ? escapedName(cell)
+        : previewOf(cell, CELL_BYTES_MAX),
+    ),
+    bytes: entry.map((cell) => (cell.length > CELL_BYTES_MAX ? null : base64Of(cell))),
+  })),
   first: skip,
   next: rest.length > PAGE_ROWS ? `${cursor} ${skip + PAGE_ROWS}` : undefined,
 });
@@ -86,27 +95,36 @@ export const readEntries = async (
     .map((entry) => ({ order: byteString(entry[0]!), entry }))
     .toSorted(byOrder)
     .map(({ entry }) => entry);
-  const page = entryPageOf(sorted.slice(skip), start);
+  const page = entryPageOf(sorted.slice(skip), start, type);
   const nextCursor = byteString(after!);
   return nextCursor === '0' ? page : { ...page, next: page.next ?? `${nextCursor} 0` };
 };
 
-export const changeEntry = async (
+/** A page with the field or member `name`, or an empty page. */
+export const findEntry = async (
   client: Client,
-  write: Extract<DataWrite, { readonly type: 'entry' }>,
-): Promise<Result> => {
-  const { collection, action, cells, index } = write;
+  key: KeyInput,
+  type: Exclude<CollectionType, 'list'>,
+  name: Uint8Array,
+): Promise<EntryPage> => {
+  const found = await command(client, key, [LOOKUPS[type], name]);
+  const entry = isBytes(found) ? [name, found] : [name];
+  const rank = type === 'sorted-set' ? await command(client, key, ['zrank', name]) : 0;
+  const start = { cursor: 0, skip: Number(rank) };
+  return entryPageOf(found === null || found === 0n ? [] : [entry], start, type);
+};
+
+export const changeEntry = async (client: Client, write: EntryWrite): Promise<unknown> => {
+  const { collection, action, bytes, index } = write;
   if (!isCollection(collection)) throw badArgument('the collection', 'its type', collection);
   const key = keyNamed(write);
   const run = (...input: CommandInput): Promise<Result> => command(client, key, input);
   const { add, remove } = COLLECTIONS[collection];
-  const name = bytesNamed(cells?.[0], 'the entry');
+  const name = decoded(bytes?.[0], 'the entry');
   if (action === 'prepend') return run('lpush', name);
   if (action === 'add') {
-    if (collection === 'map') return run(add, name, bytesNamed(cells[1], 'the value'));
-    return collection === 'sorted-set'
-      ? run(add, bytesNamed(cells[1], 'the score'), name)
-      : run(add, name);
+    const isPair = collection === 'map' || collection === 'sorted-set';
+    return isPair ? setEntry(client, collection, name, write) : run(add, name);
   }
   if (action !== 'remove') throw badArgument('the action', 'add, prepend or remove', action);
   if (collection !== 'list') return run(remove, name);
@@ -117,4 +135,30 @@ export const changeEntry = async (
   throw new RangeError(
     'this element occurs several times, and only its first or last occurrence can be removed',
   );
+};
+
+/** Sets a field's value or a member's score. A renamed entry loses its old name in the same operation. */
+const setEntry = async (
+  client: Client,
+  type: 'map' | 'sorted-set',
+  name: Uint8Array,
+  write: EntryWrite,
+): Promise<WriteOutcome> => {
+  const key = keyNamed(write);
+  const value = decoded(write.bytes[1], 'the value');
+  const edited = write.edited === undefined ? undefined : decoded(write.edited, 'the edited entry');
+  const has = async (each: Uint8Array): Promise<boolean> =>
+    (await command(client, key, [LOOKUPS[type], each])) !== null;
+  // The write would bring back the entry, and an expired key without its TTL.
+  if (edited !== undefined && !(await has(edited))) {
+    throw new Error('the entry has expired or was removed. To add it again, cancel the edit first');
+  }
+  const isNewName = edited === undefined || !sameBytes(edited, name);
+  if (isNewName && write.overwrites !== true && (await has(name))) return 'exists';
+  const { add, remove } = COLLECTIONS[type];
+  const commands: CommandInput[] = [type === 'map' ? [add, name, value] : [add, value, name]];
+  if (isNewName && edited !== undefined) commands.push([remove, edited]);
+  const { results } = await client.operate(key, commands, { timeoutMs: TIMEOUT_MS });
+  for (const result of results) succeeded(result);
+  return 'applied';
 };

@@ -4,13 +4,14 @@ import type { Values } from '../../client/calls/values.ts';
 import { showSortKey } from '../../client/datatypes/sort-key-text.ts';
 import { utf8 } from '../../core/base/bytes.ts';
 import { isCollection } from '../../core/datatypes/collections.ts';
+import type { CollectionType } from '../../core/datatypes/content.ts';
 import { VALUE_BYTES_MAX } from '../data/data-messages.ts';
-import type { KeyFacts, KeyResult } from '../data/data-messages.ts';
+import type { EntryPage, KeyFacts, KeyResult } from '../data/data-messages.ts';
 import { base64Of } from '../data/value-text.ts';
-import { entryPageOf, pageStartOf, readEntries } from './collection-entries.ts';
+import { entryPageOf, findEntry, pageStartOf, readEntries } from './collection-entries.ts';
 import type { PageStart } from './collection-entries.ts';
 import { meaningOf, outlineOf, strongVersionOf } from './key-facts.ts';
-import { keyNamed } from './query.ts';
+import { decoded, keyNamed } from './query.ts';
 import type { Query, QueryRun } from './query.ts';
 
 export type Opened = { readonly key: KeyInput; readonly seen: Values };
@@ -28,12 +29,15 @@ export const followKey = async (
   const { client, signal, values, changed, untilWrite } = run;
   const [key, start] = [keyNamed(query), pageStartOf(query.start)];
   const label = Array.isArray(key) ? showSortKey(key[1]) : undefined;
+  const pageOf = (type: CollectionType): Promise<EntryPage> =>
+    query.sought === undefined || type === 'list'
+      ? readEntries(client, key, type, start)
+      : findEntry(client, key, type, decoded(query.sought, 'the sought entry'));
   while (!signal.aborted) {
     const outline = await outlineOf(key, run);
     const { collection, ttlMs, degraded } = outline;
     if (collection !== undefined) {
-      const page =
-        values === 'shown' ? await readEntries(client, key, collection, start) : undefined;
+      const page = values === 'shown' ? await pageOf(collection) : undefined;
       const about = { label, summary: summaryOf(outline), collection, page, ttlMs, degraded };
       opened(undefined);
       changed(() => ({ ...about, state: 'found', context: '', sizes: [] }));

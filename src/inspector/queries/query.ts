@@ -1,9 +1,9 @@
 /** What the queries of the Data view share. Each uses an ordinary client until its signal aborts. */
 import type { Client, KeyInput } from '../../client/api/client.ts';
-import { unescapeKey } from '../../core/base/key-text.ts';
 import type { Turns } from '../../node/runtime/turns/turns.ts';
 import { badArgument } from '../../wire/fields.ts';
 import type { DataQuery, KeyName } from '../data/data-messages.ts';
+import { bytesOfBase64, bytesOfName } from '../data/value-text.ts';
 
 export type QueryRun<Result> = {
   readonly client: Client;
@@ -24,11 +24,16 @@ export const TIMEOUT_MS = 3000;
 
 export const bytesNamed = (text: unknown, what: string): Uint8Array => {
   if (typeof text !== 'string') throw badArgument(what, 'text', text);
-  const bytes = unescapeKey(text);
-  if (bytes !== undefined) return bytes;
-  throw new RangeError(
-    `a backslash in ${what} is not a valid escape. Write \\\\ for a backslash, or \\xff for a byte.`,
-  );
+  return bytesOfName(text, what);
+};
+
+export const decoded = (text: unknown, what: string): Uint8Array => {
+  try {
+    if (typeof text === 'string') return bytesOfBase64(text);
+  } catch {
+    // The message of atob does not say which field is meant.
+  }
+  throw badArgument(what, 'base64', text);
 };
 
 /** Throws if a name is no escaped text. */

@@ -1,0 +1,32 @@
+/** The cells of a collection's entry as text in a form, and back. */
+import { encodeCbor } from '../../client/small-cbor.ts';
+import { sameBytes, utf8 } from '../../core/base/bytes.ts';
+import { bytesOfName, checkJson, cborTextOf, escapedName, isJson, textOf } from './value-text.ts';
+
+/** `name` has escapes, `text` is stored as it is typed, and `CBOR` is typed as JSON. */
+export type Encoding = 'name' | 'text' | 'CBOR';
+
+export type TypedCell = { readonly text: string; readonly encoding: Encoding };
+
+/** A text field hides control characters other than tabs and line feeds, or changes them. */
+const CONTROL = /[^\P{Cc}\t\n]/u;
+
+/** Throws an Error whose message says what is wrong with the text. */
+export const bytesOfCell = ({ text, encoding }: TypedCell): Uint8Array => {
+  if (encoding === 'text') return utf8.encode(text);
+  if (encoding === 'name') return bytesOfName(text, 'the field');
+  checkJson(text);
+  return encodeCbor(JSON.parse(text));
+};
+
+/** Undefined unless `bytesOfCell` makes the very same bytes of it. */
+export const typedCellOf = (bytes: Uint8Array, usual: Encoding): TypedCell | undefined => {
+  if (usual === 'name') return { text: escapedName(bytes), encoding: 'name' };
+  const cbor = cborTextOf(bytes);
+  if (cbor !== undefined) {
+    const cell = { text: cbor, encoding: 'CBOR' } as const;
+    return isJson(cbor) && sameBytes(bytesOfCell(cell), bytes) ? cell : undefined;
+  }
+  const text = textOf(bytes, 'whole');
+  return text === undefined || CONTROL.test(text) ? undefined : { text, encoding: 'text' };
+};
