@@ -53,8 +53,11 @@ data.after(async () => {
 
 data.after.each(() => assert.deepEqual(complaints, []));
 
-const visit = (id, place = {}) =>
-  page.goto(`${nodes[id].inspectorUrl}#data?${new URLSearchParams(place)}`);
+const visit = async (id, place = {}) => {
+  // The page would ask before it leaves an entry that is still being written.
+  await page.getByText('saving…').waitFor({ state: 'hidden' });
+  await page.goto(`${nodes[id].inspectorUrl}#data?${new URLSearchParams(place)}`);
+};
 const panel = (name) => page.locator(`[data-panel=${name}]`);
 const button = (name, within = panel('value')) => within.getByRole('button', { name, exact: true });
 const says = (name, text) => panel(name).filter({ hasText: text }).waitFor();
@@ -441,7 +444,40 @@ data('a field is overwritten only after a question, and is looked up and renamed
   await enter('score', 'many');
   await says('value', 'not a valid float');
   assert.deepEqual((await db.operate('laps', [['zrank', 'bob']])).results, [1n]);
+  await button('dismiss').click();
   await button('cancel').click();
+});
+
+data('an unsaved edit is dropped only after a question', async () => {
+  await db.put('draft:plain', 'old');
+  await db.operate('draft:map', [['hset', 'one', 'x', 'two', 'y']]);
+  await visit('open', { find: 'draft:', key: 'draft:map' });
+  await button('edit', entry('one')).click();
+  await box('value').fill('typed');
+  await answering('dismiss', () => button('edit', entry('two')).click());
+  const openPlain = () => panel('search').getByText('draft:plain').click();
+  await answering('dismiss', openPlain);
+  assert.equal(await box('value').inputValue(), 'typed');
+  await answering('accept', openPlain);
+  await button('edit', sibling('old')).click();
+  await box('new value').fill('typed');
+  const address = page.url();
+  for (const leave of [
+    () => page.click('[data-view-button=ring]'),
+    () => page.getByLabel('database').selectOption('1'),
+    () => button('close').click(),
+    () => page.evaluate('history.back()'),
+    () => page.evaluate('location.reload()'),
+  ]) {
+    await answering('dismiss', leave);
+    await becomes(() => page.evaluate('location.href'), address);
+    assert.equal(await box('new value').inputValue(), 'typed');
+    assert.equal(await page.getByLabel('database').inputValue(), '0');
+  }
+  await button('save').click();
+  await editorGone();
+  await button('close').click();
+  await panel('value').waitFor({ state: 'detached' });
 });
 
 data('an increment is one request, with its write nested below it', async () => {

@@ -5,7 +5,7 @@
  */
 import { batch, effect } from '@preact/signals';
 import { openActor } from './actors.tsx';
-import { partsOfPlace, place } from './data-store.ts';
+import { goTo, partsOfPlace } from './data-store.ts';
 import { lookUp, looked } from './key.tsx';
 import { filterLog, partsOfLogFilter } from './log.tsx';
 import { selectedCause } from './store.ts';
@@ -32,7 +32,7 @@ const follow = (): void => {
   batch(() => {
     show(next);
     if (next === 'requests') selectStory(parts.get('request') ?? undefined);
-    if (next === 'data') place.value = Object.fromEntries(parts);
+    if (next === 'data') goTo(Object.fromEntries(parts));
     if (next === 'actors') {
       const [node, actor] = [parts.get('node'), parts.get('actor')];
       openActor.value = node === null || actor === null ? undefined : { node, actor };
@@ -40,11 +40,12 @@ const follow = (): void => {
     if (next === 'log') filterLog(parts);
     if (next === 'ring') void lookUp(parts.get('key') ?? '', parts.get('hex') ?? undefined);
   });
+  // The user may have chosen to stay with an unsaved edit.
+  history.replaceState(undefined, '', addressed());
 };
 
 export const followAddress = (): void => {
   follow();
-  history.replaceState(undefined, '', addressed());
   addEventListener('hashchange', follow);
   effect(() => {
     const next = addressed();

@@ -4,6 +4,7 @@ import { VALUE_BYTES_MAX } from '../data/data-messages.ts';
 import { FORMATS, base64Of, bytesOfTyped, isJson, spacedHex, textOf } from '../data/value-text.ts';
 import type { Format } from '../data/value-text.ts';
 import { Segments } from './bits.tsx';
+import { useUnsaved } from './unsaved.ts';
 
 type Typed = { readonly format: Format; readonly text: string };
 
@@ -28,6 +29,8 @@ export const Editor = (props: {
     const isOther = typed.format === 'JSON' && typed.text !== '' && !isJson(typed.text);
     return isOther ? { ...typed, format: 'text' as const } : typed;
   });
+  const [isChanged, setIsChanged] = useState(false);
+  useUnsaved(isChanged);
   const field = useRef<HTMLTextAreaElement>(null);
   useLayoutEffect(() => field.current?.focus(), []);
   const attempt = (task: () => void): void => {
@@ -59,7 +62,10 @@ export const Editor = (props: {
         rows={6}
         spellcheck={false}
         value={text}
-        onInput={(event) => setTyped({ format, text: event.currentTarget.value })}
+        onInput={(event) => {
+          setTyped({ format, text: event.currentTarget.value });
+          setIsChanged(true);
+        }}
         onKeyDown={({ key, ctrlKey, metaKey }) => {
           if (key === 'Enter' && (ctrlKey || metaKey)) attempt(save);
         }}

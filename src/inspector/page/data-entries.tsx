@@ -5,8 +5,9 @@ import type { Entry, EntryChange, EntryPage, WriteOutcome } from '../data/data-m
 import { bytesOfCell } from '../data/entry-text.ts';
 import { base64Of } from '../data/value-text.ts';
 import { NameField, Trouble } from './data-bits.tsx';
-import { COLUMNS, EntryForm, draftOf, encodingOf } from './data-entry-form.tsx';
+import { COLUMNS, EntryForm, draftOf, encodingOf, isUnsaved } from './data-entry-form.tsx';
 import type { EntryDraft } from './data-entry-form.tsx';
+import { confirmDiscard } from './unsaved.ts';
 
 export const Entries = (props: {
   /** Undefined for a mergeable value. */
@@ -24,6 +25,9 @@ export const Entries = (props: {
   const isOrdered = type === 'list' || type === 'sorted-set';
   const [draft, setDraft] = useState<EntryDraft | undefined>(undefined);
   const [refusal, setRefusal] = useState<string | undefined>(undefined);
+  const edit = (next: EntryDraft | undefined): void => {
+    if (!isUnsaved(draft) || confirmDiscard()) setDraft(next);
+  };
   const remove = ({ cells, bytes }: Entry, index: number): void => {
     // The rows are live, so another one may have moved under the pointer.
     if (!confirm(`Remove ${cells[0]}?`)) return;
@@ -59,9 +63,7 @@ export const Entries = (props: {
                 ))}
                 {type && change && (
                   <td class="number">
-                    {columns.length > 1 && (
-                      <EditButton draft={draftOf(type, entry)} edit={setDraft} />
-                    )}{' '}
+                    {columns.length > 1 && <EditButton draft={draftOf(type, entry)} edit={edit} />}{' '}
                     <button
                       class="danger"
                       disabled={entry.bytes[0] === null}

@@ -5,6 +5,7 @@ import type { Entry, EntryChange, WriteOutcome } from '../data/data-messages.ts'
 import { bytesOfCell, typedCellOf } from '../data/entry-text.ts';
 import type { Encoding, TypedCell } from '../data/entry-text.ts';
 import { base64Of, bytesOfBase64 } from '../data/value-text.ts';
+import { useUnsaved } from './unsaved.ts';
 
 export const COLUMNS = {
   set: ['member'],
@@ -43,6 +44,9 @@ export const draftOf = (type: CollectionType, { cells, bytes }: Entry): EntryDra
 const isFilled = (draft: EntryDraft | undefined): boolean =>
   draft?.cells.some(({ text }) => text !== '') === true;
 
+export const isUnsaved = (draft: EntryDraft | undefined): boolean =>
+  draft?.isChanged === true && isFilled(draft);
+
 /**
  * A submitted entry leaves the form at once, so that the next one can be typed while it is written.
  * Entries are written in order, and each one that fails is listed until it is dismissed or written.
@@ -60,6 +64,8 @@ export const EntryForm = (props: {
     cells: columns.map((_, at) => ({ text: '', encoding: encodingOf(type, at) })),
   };
   const [failures, setFailures] = useState<ReadonlyMap<string, string>>(new Map());
+  const [pending, setPending] = useState(0);
+  useUnsaved(isUnsaved(draft) || pending > 0 || failures.size > 0);
   const queue = useRef(Promise.resolve());
   const form = useRef<HTMLFormElement>(null);
   const select = (at: number): void => {
@@ -92,6 +98,8 @@ export const EntryForm = (props: {
     } catch (error) {
       report(name, `${cells.map(({ text }) => text).join(' = ')}: ${(error as Error).message}`);
       restore();
+    } finally {
+      setPending((count) => count - 1);
     }
   };
   const submit = (event: Event, action: 'add' | 'prepend'): void => {
@@ -99,6 +107,7 @@ export const EntryForm = (props: {
     if (!isFilled(draft)) return;
     setDraft(() => undefined);
     select(0);
+    setPending((count) => count + 1);
     queue.current = queue.current.then(() => write(action));
   };
   const setText = (at: number, text: string): void => {
@@ -140,6 +149,9 @@ export const EntryForm = (props: {
             cancel
           </button>
         )}
+        <span class="muted" style={{ visibility: pending > 0 ? 'visible' : 'hidden' }}>
+          saving…
+        </span>
       </form>
       {[...failures].map(([name, failure]) => (
         <p class="note failed" role="alert">

@@ -3,6 +3,7 @@ import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
 import type { DataQuery, DataRequest, Followed, KeyName } from '../data/data-messages.ts';
 import { ask, link, welcome } from './store.ts';
+import { mayLeave } from './unsaved.ts';
 
 /** All names are escaped text. With `group`, the open key is its row `sort`. */
 export type DataPlace = {
@@ -29,10 +30,16 @@ export const partsOfPlace = (): Record<string, string> =>
     }),
   );
 
+/** Changes the place, unless the user prefers to keep an unsaved edit of the open key. */
+export const goTo = (next: DataPlace): void => {
+  const isSameKey = JSON.stringify(openKeyOf(next)) === JSON.stringify(openKeyOf(place.value));
+  if (isSameKey || mayLeave()) place.value = next;
+};
+
 /** Replaces what is open, and keeps the search. */
 export const openOnly = (opened: DataPlace): void => {
   const { db, find } = place.value;
-  place.value = { db, find, ...opened };
+  goTo({ db, find, ...opened });
 };
 
 /** Closes the open key or row, or else the open group. */

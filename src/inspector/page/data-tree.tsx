@@ -5,7 +5,7 @@ import { DATABASE_COUNT } from '../../core/base/databases.ts';
 import type { SearchResult, TreeRow } from '../data/data-messages.ts';
 import { Empty, Panel } from './bits.tsx';
 import { Choice, NameField, Pager, TimeLeft, Trouble } from './data-bits.tsx';
-import { openOnly, place, useLive } from './data-store.ts';
+import { goTo, openOnly, place, useLive } from './data-store.ts';
 
 /** Counts scans, since the same prefix may find other keys now. */
 const turn = signal(0);
@@ -49,7 +49,7 @@ export const Tree = () => {
   };
   const submit = (event: Event): void => {
     event.preventDefault();
-    place.value = { ...place.value, find: typed || undefined };
+    goTo({ ...place.value, find: typed || undefined });
     scanAgain();
   };
   return (
@@ -73,7 +73,10 @@ export const Tree = () => {
         <select
           aria-label="database"
           value={db}
-          onChange={(event) => (place.value = { find, db: event.currentTarget.value })}
+          onChange={({ currentTarget }) => {
+            goTo({ find, db: currentTarget.value });
+            currentTarget.value = place.value.db ?? '0';
+          }}
         >
           {Array.from({ length: DATABASE_COUNT }, (_, each) => (
             <option value={each}>db {each}</option>

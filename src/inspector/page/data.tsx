@@ -5,7 +5,7 @@ import type { RowsResult } from '../data/data-messages.ts';
 import { Empty, Panel } from './bits.tsx';
 import { Choice, CursorPager, NameField, Trouble } from './data-bits.tsx';
 import { OpenKey } from './data-key.tsx';
-import { openKeyOf, openOnly, place, useLive } from './data-store.ts';
+import { goTo, openKeyOf, openOnly, place, useLive } from './data-store.ts';
 import { Tree, scanAgain } from './data-tree.tsx';
 import { isGuest, recording } from './store.ts';
 import { KeysHidden } from './token.tsx';
@@ -58,9 +58,7 @@ const Group = ({ group }: { readonly group: string }) => {
   });
   const next = isStale ? undefined : result?.next;
   const turnTo = (to: readonly string[]): void => setPaging({ prefix, reverse, starts: to });
-  const open = (sort: string): void => {
-    place.value = { ...place.value, sort };
-  };
+  const open = (sort: string): void => goTo({ ...place.value, sort });
   const submit = (event: Event): void => {
     event.preventDefault();
     setPaging({ prefix: typed, reverse, starts: [] });

@@ -19,6 +19,7 @@ import { Figures } from './figures.tsx';
 import { Timeline } from './timeline.tsx';
 import { TokenForm } from './token.tsx';
 import { TourCard, closeTour, openTour, tour } from './tour.tsx';
+import { mayLeave } from './unsaved.ts';
 import { Verdict } from './verdict.tsx';
 import { VIEWS, show, view } from './views.ts';
 import {
@@ -197,7 +198,7 @@ const open = async (input: HTMLInputElement): Promise<void> => {
   const [file] = input.files ?? [];
   if (file === undefined) return;
   try {
-    begin(JSON.parse(await file.text()) as Recording);
+    if (mayLeave()) begin(JSON.parse(await file.text()) as Recording);
   } catch (error) {
     trouble.value = `${file.name} cannot be opened: ${(error as Error).message}`;
   }
