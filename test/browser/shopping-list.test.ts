@@ -8,7 +8,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { launchChromium } from '../../bench/support/chromium.ts';
+import { addWinsMap } from '../../src/client/index.ts';
 import { eventually } from '../eventually.ts';
+import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 
 const shopping = suite('the shopping list');
@@ -53,16 +55,17 @@ shopping.after(async () => {
   rmSync(temporary, { recursive: true, force: true });
 });
 
-/** Waits until the tab shows these items; a tick is written as ✓ before the name. */
+/** A tick is written as ✓ before the name. */
+const itemsOf = (tab) =>
+  tab.$$eval('li', (lines) =>
+    lines.map(({ children: [box, name] }) => `${box.checked ? '✓' : ''}${name.value}`),
+  );
+
 const shows = async (tab, expected) => {
-  const read = () =>
-    tab.$$eval('li', (lines) =>
-      lines.map(({ children: [box, name] }) => `${box.checked ? '✓' : ''}${name.value}`),
-    );
   let shown;
   await eventually(
     () => JSON.stringify({ expected, shown }),
-    async () => isDeepStrictEqual((shown = await read()), expected),
+    async () => isDeepStrictEqual((shown = await itemsOf(tab)), expected),
     { withinMs: DEADLINE_MS },
   );
 };
@@ -130,6 +133,76 @@ shopping('both sides of a cut are edited, and agree once it is healed', async ()
   for (const tab of [home, shop]) await shows(tab, after.slice(1));
   for (const tab of [home, shop]) assert.equal(await tab.locator('#error').innerText(), '');
   assert.deepEqual(complaints, []);
+});
+
+/** Adds items, and returns the list once both tabs show it. */
+const extended = async (...names) => {
+  const all = [...(await itemsOf(home)), ...names];
+  for (const name of names) await add(home, name);
+  for (const tab of [shop, home]) await shows(tab, all);
+  await eventually('all are saved', async () => (await pendingIn(home)) === 0);
+  return all;
+};
+const pendingIn = (tab) => tab.locator('small:text("pending"):visible').count();
+
+shopping('a double click on × removes one item', async () => {
+  const left = (await extended('figs', 'nuts')).toSpliced(-2, 1);
+  const { x, y } = await home.getByLabel('Remove figs').boundingBox();
+  await home.mouse.move(x + 5, y + 5);
+  const click = async (clickCount) => {
+    await home.mouse.down({ clickCount });
+    await home.mouse.up({ clickCount });
+  };
+  await click(1);
+  // The next item has moved under the pointer.
+  await shows(home, left);
+  await click(2);
+  await add(home, 'oil');
+  for (const tab of [shop, home]) await shows(tab, [...left, 'oil']);
+});
+
+shopping('rows of another shape are left out, and the list goes on', async () => {
+  const [{ url }] = await (await fetch(new URL('/nodes.json', home.url()))).json();
+  await using db = connect(url);
+  const row = (sort) => ['list:groceries', sort];
+  await db.put(row('0 text'), 'not an item');
+  await db.setOf(row('0 set')).add('a');
+  await db.update(row('0 nameless'), (item) => item.set('name', {}), { merge: addWinsMap() });
+  await extended('salt');
+  await home.getByText('Rows that are not items, and are not shown: 3').waitFor();
+});
+
+shopping('an item added offline is pending until it is saved, also after a reload', async () => {
+  await using tab = await browser.newPage();
+  let isOffline = false;
+  const sockets = [];
+  await tab.routeWebSocket(/./, (socket) => {
+    if (isOffline) return socket.close();
+    sockets.push(socket);
+    socket.connectToServer();
+  });
+  await tab.clock.install();
+  await tab.goto(home.url());
+  const before = await extended('sugar');
+  await shows(tab, before);
+  isOffline = true;
+  await Promise.all(sockets.map((socket) => socket.close()));
+  await add(tab, 'flour');
+  await add(tab, 'yeast');
+  // Every request of the client times out meanwhile.
+  await tab.clock.runFor(60_000);
+  await shows(tab, [...before, 'flour', 'yeast']);
+  assert.equal(await pendingIn(tab), 2);
+  await tab.reload();
+  await shows(tab, ['flour', 'yeast']);
+  await tab.clock.runFor(60_000);
+  isOffline = false;
+  for (const each of [shop, tab]) await shows(each, [...before, 'flour', 'yeast']);
+  await eventually('none is pending', async () => (await pendingIn(tab)) === 0);
+  await remove(shop, 'flour');
+  await shows(tab, [...before, 'yeast']);
+  await tab.reload();
+  await shows(tab, [...before, 'yeast']);
 });
 
 shopping('Ctrl-C leaves no data behind, and the tabs say that the nodes are gone', async () => {

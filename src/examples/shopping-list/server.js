@@ -38,6 +38,7 @@ const routes = new Map([
   ['/style.css', ['text/css', file('public/style.css')]],
   ['/page.js', ['text/javascript', file('public/page.js')]],
   ['/list.js', ['text/javascript', file('public/list.js')]],
+  ['/outbox.js', ['text/javascript', file('public/outbox.js')]],
   ['/network.js', ['text/javascript', file('public/network.js')]],
   ['/coterie.js', ['text/javascript', client]],
   ['/nodes.json', ['application/json', JSON.stringify(nodes)]],

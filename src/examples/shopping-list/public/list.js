@@ -7,7 +7,20 @@ export const GROUP = 'list:groceries';
 // side of a cut and a new name on the other are both kept.
 const merge = addWinsMap();
 
-export const shoppingList = (db) => {
+const pause = () => new Promise((resolve) => setTimeout(resolve, 1000));
+
+/** Returns undefined for a row of another shape, which any client of the cluster can write. */
+const itemOf = (row) => {
+  try {
+    const { name, bought } = row.as(merge).toObject();
+    if (typeof name !== 'string') return undefined;
+    return { id: row.sortText(), name, bought, context: row.context };
+  } catch {
+    return undefined;
+  }
+};
+
+export const shoppingList = (db, outbox) => {
   const change = ({ id, name }, field, value) => {
     const edit = (item) => {
       // Somebody may have removed the item a moment ago. Then this change brings it back.
@@ -18,11 +31,31 @@ export const shoppingList = (db) => {
   };
 
   return {
+    /** Puts an item into the outbox, and returns it for `send`. */
     add(name) {
       // The id is the row's sort key. It begins with the time, so new items come last.
-      const id = `${new Date().toISOString()} ${crypto.randomUUID()}`;
-      return db.update([GROUP, id], (item) => item.set('name', name), { merge });
+      const item = { id: `${new Date().toISOString()} ${crypto.randomUUID()}`, name };
+      outbox.add(item);
+      return item;
     },
+
+    /** Tries until the item is saved, or refused for good. A repeat writes the same row. */
+    async send({ id, name }) {
+      const edit = (item) => (item.has('name') ? item : item.set('name', name));
+      while (outbox.has(id)) {
+        try {
+          await db.update([GROUP, id], edit, { merge });
+          outbox.delete(id);
+        } catch (error) {
+          if (!error.retryable) {
+            outbox.delete(id);
+            throw error;
+          }
+          await pause();
+        }
+      }
+    },
+
     rename: (item, name) => change(item, 'name', name),
     tick: (item, bought) => change(item, 'bought', bought),
 
@@ -30,23 +63,40 @@ export const shoppingList = (db) => {
     // meanwhile stays on the list.
     remove: ({ id, context }) => db.delete([GROUP, id], { context }),
 
-    /** Yields all items in order: first the present ones, and again after each change. */
+    /** Yields the saved items and the number of other rows: at once, and again after each change. */
     async *watch() {
-      const items = new Map();
+      const rows = new Map();
       let isComplete = false;
-      for await (const row of db.watchGroup(GROUP)) {
+      for await (const row of watchPatiently(db)) {
         if (row.reset) {
-          items.clear();
+          rows.clear();
           isComplete = false;
         } else if (row.caughtUp) {
           isComplete = true;
         } else {
           const id = new TextDecoder().decode(row.sort);
-          if (row.values.length === 0) items.delete(id);
-          else items.set(id, { ...row.as(merge).toObject(), id, context: row.context });
+          // The row proves that the item was saved, even if the reply was lost.
+          outbox.delete(id);
+          if (row.state === 'found') rows.set(id, itemOf(row));
+          else rows.delete(id);
         }
-        if (isComplete) yield [...items.keys()].sort().map((id) => items.get(id));
+        if (!isComplete) continue;
+        const items = [...rows.values()].filter((item) => item !== undefined);
+        yield { items, others: rows.size - items.length };
       }
     },
   };
 };
+
+/** A watch reconnects by itself once it has begun, but fails if it cannot begin in time. */
+async function* watchPatiently(db) {
+  for (;;) {
+    try {
+      return yield* db.watchGroup(GROUP);
+    } catch (error) {
+      if (!error.retryable) throw error;
+      yield { reset: true };
+      await pause();
+    }
+  }
+}

@@ -2,6 +2,7 @@
 import { connect } from 'coterie/browser';
 import { GROUP, shoppingList } from './list.js';
 import { networkSwitch } from './network.js';
+import { outboxOf } from './outbox.js';
 
 const $ = (selector, parent = document) => parent.querySelector(selector);
 
@@ -11,7 +12,8 @@ const [here, there] = wanted === nodes[1].id ? nodes.toReversed() : nodes;
 
 // `given` keeps this tab on its own node. Otherwise the client would use any that it can reach.
 const db = connect(here.url, { addresses: 'given' });
-const list = shoppingList(db);
+const outbox = outboxOf(here.id);
+const list = shoppingList(db, outbox);
 
 document.title = `Shopping list · ${here.id}`;
 $('#here').textContent = here.id;
@@ -32,18 +34,26 @@ const save = async (write, undo) => {
   }
 };
 
+const send = (item) =>
+  save(list.send(item), () => {
+    $('#new').value ||= item.name;
+    draw();
+  });
+
 $('form').addEventListener('submit', (event) => {
   event.preventDefault();
   const input = $('#new');
   const name = input.value.trim();
   input.value = '';
-  if (name !== '') save(list.add(name), () => (input.value ||= name));
+  if (name === '') return;
+  send(list.add(name));
+  draw();
 });
 
 /** Makes the element of one item. Users' text only goes into `value` and attributes, never HTML. */
 const newLine = () => {
   const element = $('template').content.firstElementChild.cloneNode(true);
-  const [bought, name, remove] = element.children;
+  const [bought, name, pending, remove] = element.children;
   let item;
   let isTyping = false;
   let unsavedTicks = 0;
@@ -51,6 +61,8 @@ const newLine = () => {
     item = latest;
     if (unsavedTicks === 0) bought.checked = item.bought === true;
     if (!isTyping) name.value = item.name;
+    pending.hidden = !item.isPending;
+    for (const control of [bought, name, remove]) control.disabled = !pending.hidden;
     bought.ariaLabel = `Bought ${item.name}`;
     remove.ariaLabel = `Remove ${item.name}`;
   };
@@ -62,7 +74,10 @@ const newLine = () => {
     unsavedTicks -= 1;
     if (hasFailed || item !== before) show();
   });
-  remove.addEventListener('click', () => save(list.remove(item)));
+  remove.addEventListener('click', ({ detail: clicks }) => {
+    // The second click of a double click hits the item that has moved up.
+    if (clicks < 2) save(list.remove(item));
+  });
   name.addEventListener('input', () => (isTyping = true));
   name.addEventListener('keydown', ({ key, isComposing }) => {
     if (key === 'Enter' && !isComposing) name.blur();
@@ -78,7 +93,10 @@ const newLine = () => {
 
 // Lines are kept and updated, not drawn anew, so that a change from afar takes nobody's focus.
 const lines = new Map();
-const draw = (items) => {
+let saved;
+const draw = () => {
+  const pending = outbox.items().map((item) => ({ ...item, isPending: true }));
+  const items = [...(saved?.items ?? []), ...pending].sort((a, b) => (a.id < b.id ? -1 : 1));
   const ids = new Set(items.map(({ id }) => id));
   for (const [id, { element }] of lines) {
     if (ids.has(id)) continue;
@@ -92,11 +110,16 @@ const draw = (items) => {
     }
     lines.get(item.id).show(item);
   }
-  $('#empty').hidden = items.length > 0;
+  $('#empty').hidden = saved === undefined || items.length > 0;
+  $('#others').hidden = !saved?.others;
+  $('#others span').textContent = saved?.others;
 };
 
+for (const item of outbox.items()) send(item);
+draw();
+
 try {
-  for await (const items of list.watch()) draw(items);
+  for await (saved of list.watch()) draw();
 } catch (error) {
   $('#error').textContent = `The list cannot be shown: ${error.message}`;
 }
