@@ -6,6 +6,7 @@
 import type { Client } from '../client/api/client.ts';
 import { pause } from '../client/api/pause.ts';
 import { CoterieError } from '../core/base/errors.ts';
+import type { Node } from '../node/node.ts';
 import type { Turns } from '../node/runtime/turns/turns.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import { badArgument } from '../wire/fields.ts';
@@ -17,12 +18,13 @@ import { followKey } from './queries/open-key.ts';
 import type { Opened } from './queries/open-key.ts';
 import { TIMEOUT_MS, decoded, keyNamed } from './queries/query.ts';
 import type { QueryRun } from './queries/query.ts';
-import { replaceValue } from './queries/replace-value.ts';
+import { keepSibling, replaceValue } from './queries/replace-value.ts';
 
 export type DataSessionParts = {
   /** Unique to this page, also across restarts of the node. */
   readonly name: string;
   readonly client: Client;
+  readonly node: Pick<Node, 'readRecord'>;
   readonly clock: Clock;
   readonly turns: Turns;
   readonly values: 'shown' | 'hidden';
@@ -143,7 +145,7 @@ export class DataSession {
   }
 
   async #write(write: DataWrite): Promise<unknown> {
-    const { client } = this.#parts;
+    const { client, node } = this.#parts;
     switch (write?.type) {
       case 'put': {
         const value = decoded(write.value, 'the value');
@@ -173,7 +175,7 @@ export class DataSession {
         }
         const value = opened.seen.values.find((_, index) => index === write.index);
         if (value === undefined) throw badArgument('the index', 'that of a sibling', write.index);
-        return replaceValue(client, opened.key, { value, context: opened.seen.context });
+        return keepSibling(client, node, opened.key, { value, context: opened.seen.context });
       }
       default:
         throw badArgument(

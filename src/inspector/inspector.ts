@@ -121,7 +121,7 @@ export const createInspector = (parts: InspectorParts): Inspector => {
           random,
           tracing: undefined,
         });
-        return new DataSession({ name, client, clock, turns: node.turns, values, writes });
+        return new DataSession({ name, client, node, clock, turns: node.turns, values, writes });
       };
       const feed = new Feed({ self, clock, guard, node, desk, openData, ...shown });
       const stately = new StatelyFeed({ self, clock, desk, mayFault: shown.mayFault });

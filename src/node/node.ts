@@ -6,8 +6,10 @@
  *   compose/capabilities.ts  what else it does            supervision.ts   its long-lived actors
  */
 import type { AnyActorRef } from 'xstate';
+import type { GetReply } from '../../actors/get.ts';
 import type { Tell } from '../../actors/long-lived.ts';
 import type { NodePorts } from '../../actors/node.ts';
+import { Deadline } from '../core/base/deadline.ts';
 import type { DeadlineClock } from '../core/base/deadline.ts';
 import type { Book } from '../core/ring/gossip.ts';
 import { hexOf, partitionId, startId } from '../core/base/ids.ts';
@@ -327,6 +329,13 @@ export class Node {
   /** What this replica holds of `key`, for checkers and the inspector. */
   recordOf(key: Key): RecordOfKey | undefined {
     return this.#components.replica.read(key);
+  }
+
+  /** Reads the record of a key that is not strong from its quorum, for the inspector. */
+  readRecord(key: Key, timeoutMs: number): Promise<GetReply> {
+    const { router, stalls } = this.#components;
+    const deadline = new Deadline(stalls, timeoutMs);
+    return new Promise((resolve) => router.get({ key, strict: false }, deadline, resolve));
   }
 
   /** The segments that this node has of `key`, for checkers. */

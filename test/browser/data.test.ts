@@ -480,6 +480,24 @@ data('an unsaved edit is dropped only after a question', async () => {
   await panel('value').waitFor({ state: 'detached' });
 });
 
+data("a key shows its last sibling's TTL, and a kept sibling keeps its own", async () => {
+  await db.put('mixed', 'permanent');
+  await db.put('mixed', 'brief', { ttlMs: 36_000_000 });
+  await visit('open', { find: 'mixed', key: 'mixed' });
+  await says('search', '2 siblings');
+  await sibling('brief').waitFor();
+  assert.equal(await panel('search').locator('td').last().innerText(), '');
+  assert.doesNotMatch(await panel('value').innerText(), /left/);
+  await button('keep only this', sibling('brief')).click();
+  await says('value', '10 h left');
+  await says('search', '10 h');
+
+  await db.put('mixed', 'permanent');
+  await button('keep only this', sibling('permanent')).click();
+  await sibling('brief').waitFor({ state: 'detached' });
+  assert.equal((await db.get('mixed')).expiresAtMs, undefined);
+});
+
 data('an increment is one request, with its write nested below it', async () => {
   await page.goto(`${nodes.open.inspectorUrl}#requests`);
   const rows = panel('requests').locator('tr', { hasText: 'passed on' });

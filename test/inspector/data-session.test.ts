@@ -76,35 +76,27 @@ sessions('a sibling is not kept by a page that has not seen the latest state', a
   assert.equal((await db.get('kept')).values.length, 2);
 });
 
-sessions(
-  'an edit and a kept sibling keep the expiry, and an expired key is not edited',
-  async () => {
-    const { session, follow } = open();
-    const show = (key) => follow({ type: 'key', key });
-    const edit = (key, { context }) =>
-      session.answer({ type: 'put', key, value: btoa('edited'), context, hadExpiry: true });
-    const stateOf = async (key) => {
-      const read = await db.get(key);
-      return [read.text(), read.expiresAtMs];
-    };
-    for (const key of ['brief', 'lock:brief']) {
-      await db.set(key, 'a', { ttlMs: 3_600_000 });
-      const { expiresAtMs } = await db.get(key);
-      await edit(key, (await show(key)).result);
-      assert.deepEqual(await stateOf(key), ['edited', expiresAtMs]);
-    }
+sessions('an edit keeps the expiry, and an expired key is not edited', async () => {
+  const { session, follow } = open();
+  const show = (key) => follow({ type: 'key', key });
+  const edit = (key, { context }) =>
+    session.answer({ type: 'put', key, value: btoa('edited'), context, hadExpiry: true });
+  const stateOf = async (key) => {
+    const read = await db.get(key);
+    return [read.text(), read.expiresAtMs];
+  };
+  for (const key of ['brief', 'lock:brief']) {
+    await db.set(key, 'a', { ttlMs: 3_600_000 });
+    const { expiresAtMs } = await db.get(key);
+    await edit(key, (await show(key)).result);
+    assert.deepEqual(await stateOf(key), ['edited', expiresAtMs]);
+  }
 
-    for (const ttlMs of [3_600_000, 7_200_000]) await db.put('pair', 'a', { ttlMs });
-    const { expiresAtMs } = await db.get('pair');
-    await session.answer({ type: 'keep', index: 0, version: (await show('pair')).version });
-    assert.deepEqual(await stateOf('pair'), ['a', expiresAtMs]);
-
-    const { result } = await show('brief');
-    await db.counterOf('brief').expire(1);
-    await eventually('it expires', async () => (await db.get('brief')).state !== 'found');
-    await assert.rejects(edit('brief', result), /Nothing was written: the key has expired/);
-  },
-);
+  const { result } = await show('brief');
+  await db.counterOf('brief').expire(1);
+  await eventually('it expires', async () => (await db.get('brief')).state !== 'found');
+  await assert.rejects(edit('brief', result), /Nothing was written: the key has expired/);
+});
 
 sessions('a scan pauses, goes on where it was, and keeps a bounded number of names', async () => {
   let scanned = 0;

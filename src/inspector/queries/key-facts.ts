@@ -1,5 +1,5 @@
 /** The type, size and time left of a key, found without listing a collection. */
-import type { KeyInput } from '../../client/api/client.ts';
+import type { Client, KeyInput } from '../../client/api/client.ts';
 import type { Values } from '../../client/calls/values.ts';
 import { addWinsMap } from '../../client/datatypes/causal-types.ts';
 import { bytesText } from '../../core/base/bytes-text.ts';
@@ -25,7 +25,7 @@ export type Outline = KeyFacts & {
 const counted = (count: number, noun: string): string =>
   `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
 
-/** Every key that is no collection has the type "string" here, and the size of its newest value. */
+/** Every key that is no collection is a "string" here, with the size and TTL of its newest value. */
 export const outlineOf = async (key: KeyInput, { client, signal }: Reading): Promise<Outline> => {
   const commands = [['type'], ['pttl'], ['strlen']] as const;
   const { results, degraded } = await client.operate(key, commands, {
@@ -54,6 +54,10 @@ export const outlineOf = async (key: KeyInput, { client, signal }: Reading): Pro
   };
 };
 
+/** The time until the last sibling of a get expires. */
+export const ttlMsOf = ({ expiresAtMs }: Values, client: Client): number | undefined =>
+  expiresAtMs === undefined ? undefined : Math.max(0, expiresAtMs - client.nowMs());
+
 /** Never rejects, since one key without a quorum must not hide the others. */
 export const factsOf = async (key: KeyInput, reading: Reading): Promise<KeyFacts> => {
   const { client, signal } = reading;
@@ -67,7 +71,7 @@ export const factsOf = async (key: KeyInput, reading: Reading): Promise<KeyFacts
     return {
       type: meaning?.type ?? (length > 1 ? `${length} siblings` : 'string'),
       size: meaning?.size ?? bytesText(seen.values.reduce((sum, each) => sum + each.length, 0)),
-      ttlMs: outline.ttlMs,
+      ttlMs: ttlMsOf(seen, client),
     };
   } catch {
     return { type: 'unreadable' };

@@ -10,8 +10,8 @@ import type { EntryPage, KeyFacts, KeyResult } from '../data/data-messages.ts';
 import { base64Of } from '../data/value-text.ts';
 import { entryPageOf, findEntry, pageStartOf, readEntries } from './collection-entries.ts';
 import type { PageStart } from './collection-entries.ts';
-import { meaningOf, outlineOf, strongVersionOf } from './key-facts.ts';
-import { decoded, keyNamed } from './query.ts';
+import { meaningOf, outlineOf, strongVersionOf, ttlMsOf } from './key-facts.ts';
+import { TIMEOUT_MS, decoded, keyNamed } from './query.ts';
 import type { Query, QueryRun } from './query.ts';
 
 export type Opened = { readonly key: KeyInput; readonly seen: Values };
@@ -51,8 +51,9 @@ export const followKey = async (
       opened({ key, seen });
       changed(async () => {
         // A watch does not tell the expiry.
-        const now = await outlineOf(key, run).catch(() => undefined);
-        return { label, ttlMs: now?.ttlMs, ...resultOf(seen, start, values) };
+        const options = { typed: true, signal, timeoutMs: TIMEOUT_MS };
+        const now = await client.get(key, options).catch(() => undefined);
+        return { label, ttlMs: now && ttlMsOf(now, client), ...resultOf(seen, start, values) };
       });
     }
     // TYPE and the watch disagree, as they may while replicas differ.
