@@ -498,6 +498,19 @@ data("a key shows its last sibling's TTL, and a kept sibling keeps its own", asy
   assert.equal((await db.get('mixed')).expiresAtMs, undefined);
 });
 
+data('the list learns that a TTL was renewed, as that of a lease is', async () => {
+  const renew = (ttlMs) => db.set('strong:renewed', 'x', { ttlMs });
+  await renew(8000);
+  await visit('open', { find: 'strong:renewed' });
+  const isListed = async () => {
+    await renew(8000);
+    return /renewed\s+string/.test(await panel('search').innerText());
+  };
+  await eventually('it is listed', isListed, { everyMs: 200 });
+  await renew(72_000_000);
+  await says('search', '20 h');
+});
+
 data('an increment is one request, with its write nested below it', async () => {
   await page.goto(`${nodes.open.inspectorUrl}#requests`);
   const rows = panel('requests').locator('tr', { hasText: 'passed on' });

@@ -23,6 +23,8 @@ export type DataQuery =
       /** The folders that are open, and the page of the tree, from 0. */
       readonly open?: readonly string[];
       readonly page?: number;
+      /** When it changes, the keys' facts are read again, and a scan that has failed continues. */
+      readonly refresh?: number;
     }
   | {
       readonly type: 'rows';

@@ -15,10 +15,22 @@ export const scanAgain = (): void => {
   turn.value += 1;
 };
 
+const REFRESH_MS_MIN = 1000;
+const REFRESH_MS_MAX = 3_600_000;
+const RETRY_MS = 2000;
+
+/** When a result is asked for again: soon after a failure, and before a TTL that may be renewed ends. */
+const refreshMsOf = ({ rows, failure }: SearchResult): number => {
+  if (failure !== undefined || rows.some(({ type }) => type === 'unreadable')) return RETRY_MS;
+  const halves = rows.map(({ ttlMs = Infinity }) => ttlMs / 2);
+  return Math.max(REFRESH_MS_MIN, Math.min(REFRESH_MS_MAX, ...halves));
+};
+
 export const Tree = () => {
   const { find = '', db = '0' } = place.value;
   const [typed, setTyped] = useState(find);
   const [shown, setShown] = useState(TOP);
+  const [refresh, setRefresh] = useState(0);
   // A later effect would erase what is typed right after Enter.
   useLayoutEffect(() => {
     setTyped(find);
@@ -35,8 +47,13 @@ export const Tree = () => {
     prefix: find,
     database: Number(db),
     turn: turn.value,
+    refresh,
     ...shown,
   });
+  useEffect(() => {
+    const timer = result && setTimeout(() => setRefresh((n) => n + 1), refreshMsOf(result));
+    return () => clearTimeout(timer);
+  }, [result]);
   const { rows = [], page = 0, pages = 1, found = 0, dropped = 0, progress = 0 } = result ?? {};
   const { open, batches } = shown;
   const choose = (kind: TreeRow['kind'], name: string): void => {

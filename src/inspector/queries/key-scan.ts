@@ -23,13 +23,18 @@ export class KeyScan {
   dropped = 0;
   progress = 0;
   hasEnded = false;
+  /** Why the last step failed. The next one starts that partition again. */
   failure: string | undefined;
   readonly #kept: Found[][] = [[]];
-  readonly #steps: AsyncGenerator<void>;
+  readonly #client: Client;
+  readonly #sought: Sought;
+  #steps: AsyncGenerator<void> | undefined;
+  #partition = 0;
   #characters = 0;
 
   constructor(client: Client, sought: Sought) {
-    this.#steps = this.#scan(client, sought);
+    this.#client = client;
+    this.#sought = sought;
   }
 
   get found(): readonly Found[] {
@@ -38,25 +43,32 @@ export class KeyScan {
 
   /** Scans to the end of a partition or of a batch. */
   async step(): Promise<void> {
-    await this.#steps.next();
-  }
-
-  async *#scan(client: Client, { prefix, pattern, database }: Sought): AsyncGenerator<void> {
     try {
-      const { partitions } = await client.ring();
-      for (let partition = 0; partition < partitions; partition++) {
-        // Only database 0 has groups.
-        for (const groups of database === 0 ? [true, false] : [false]) {
-          for await (const name of client.scan({ partition, prefix, groups, database })) {
-            if (pattern?.matches(byteString(name)) === false) continue;
-            if (this.#add(foundOf(showBytes(name), groups ? 'group' : 'key'))) yield;
-          }
-        }
-        this.progress = (partition + 1) / partitions;
-        yield;
-      }
+      await (this.#steps ??= this.#scan()).next();
+      this.failure = undefined;
     } catch (error) {
       this.failure = (error as Error).message;
+      this.#steps = undefined;
+    }
+  }
+
+  async *#scan(): AsyncGenerator<void> {
+    const [client, { prefix, pattern, database }] = [this.#client, this.#sought];
+    const { partitions } = await client.ring();
+    // A failed step may have listed a part of its partition.
+    const listed = new Set(this.found.map(({ kind, name }) => kind + name));
+    while (this.#partition < partitions) {
+      const partition = this.#partition;
+      // Only database 0 has groups.
+      for (const groups of database === 0 ? [true, false] : [false]) {
+        for await (const name of client.scan({ partition, prefix, groups, database })) {
+          if (pattern?.matches(byteString(name)) === false) continue;
+          const found = foundOf(showBytes(name), groups ? 'group' : 'key');
+          if (!listed.has(found.kind + found.name) && this.#add(found)) yield;
+        }
+      }
+      this.progress = ++this.#partition / partitions;
+      yield;
     }
     this.hasEnded = true;
   }

@@ -28,6 +28,7 @@ export class KeySearch {
       turns.promised(pageOf(scan, showBytes(prefix), new Set(open), page));
     while (!signal.aborted && !scan.hasEnded && scan.batches < batches) {
       await scan.step();
+      if (scan.failure !== undefined) break;
       changed(names);
     }
     const withFacts = async (row: TreeRow): Promise<TreeRow> =>
@@ -38,7 +39,8 @@ export class KeySearch {
       changed(async () => {
         const result = await names();
         const rows = await Promise.all(result.rows.map(withFacts));
-        return { ...result, rows, state: scan.hasEnded ? 'ended' : 'paused' };
+        const hasEnded = scan.hasEnded || scan.failure !== undefined;
+        return { ...result, rows, state: hasEnded ? 'ended' : 'paused' };
       });
       await untilWrite();
     }
