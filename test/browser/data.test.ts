@@ -511,6 +511,19 @@ data('the list learns that a TTL was renewed, as that of a lease is', async () =
   await says('search', '20 h');
 });
 
+data('an expire of a plain key is not listed as failed', async () => {
+  await db.put('renewal', 'x');
+  await page.goto(`${nodes.open.inspectorUrl}#requests`);
+  await page.mouse.move(0, 0);
+  const rows = panel('requests').locator('tr', { hasText: /noplain.*renewal/ });
+  const isListed = async () => {
+    assert.ok(await db.expire('renewal', 60_000));
+    return (await rows.filter({ hasText: /done|error/ }).count()) > 0;
+  };
+  await eventually('it is listed', isListed, { everyMs: 300 });
+  assert.equal(await rows.filter({ hasText: /failed|error/ }).count(), 0);
+});
+
 data('an increment is one request, with its write nested below it', async () => {
   await page.goto(`${nodes.open.inspectorUrl}#requests`);
   const rows = panel('requests').locator('tr', { hasText: 'passed on' });

@@ -16,13 +16,15 @@ const MEMORY = reading(0, (draft) => {
   return bytes === undefined ? null : BigInt(bytes);
 });
 
+export const HAS_PLAIN_VALUE = 'PLAIN the key has a value that a put wrote';
+
 /**
  * Fails if the key has a value that a put wrote (RULES T11). It counts as a write, since only the
  * node that applies writes can tell.
  */
 const NO_PLAIN = writing(0, ({ nowMs }, _, { record = EMPTY_RECORD }) => {
   if (!hasPlainValue(record, nowMs)) return OK;
-  throw new CommandError('PLAIN the key has a value that a put wrote');
+  throw new CommandError(HAS_PLAIN_VALUE);
 });
 
 export const COMMANDS: ReadonlyMap<string, CommandSpec> = new Map([
