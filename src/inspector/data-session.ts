@@ -11,12 +11,13 @@ import type { Turns } from '../node/runtime/turns/turns.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import { badArgument } from '../wire/fields.ts';
 import type { DataQuery, DataRequest, DataWrite, Followed } from './data/data-messages.ts';
+import { keyNamed } from './data/key-name.ts';
 import { changeEntry, command } from './queries/collection-entries.ts';
 import { followRows } from './queries/group-rows.ts';
 import { KeySearch } from './queries/key-search.ts';
 import { followKey } from './queries/open-key.ts';
 import type { Opened } from './queries/open-key.ts';
-import { TIMEOUT_MS, decoded, keyNamed } from './queries/query.ts';
+import { TIMEOUT_MS, decoded } from './queries/query.ts';
 import type { QueryRun } from './queries/query.ts';
 import { keepSibling, replaceValue } from './queries/replace-value.ts';
 

@@ -511,6 +511,17 @@ data('the list learns that a TTL was renewed, as that of a lease is', async () =
   await says('search', '20 h');
 });
 
+data('an open key or row links to its owners, in any database', async () => {
+  await db.put({ database: 5, name: Uint8Array.of(0x3f, 0xff) }, 'in five');
+  await db.put(['linked', ''], 'in a row');
+  const places = { 'in five': { db: 5, key: '?\\xff' }, 'in a row': { group: 'linked', sort: '' } };
+  for (const [value, place] of Object.entries(places)) {
+    await visit('open', place);
+    await panel('value').getByRole('link', { name: 'owners' }).click();
+    await page.locator('[data-replica=open]', { hasText: value }).waitFor();
+  }
+});
+
 data('an expire of a plain key is not listed as failed', async () => {
   await db.put('renewal', 'x');
   await page.goto(`${nodes.open.inspectorUrl}#requests`);

@@ -2,7 +2,10 @@
 import { signal } from '@preact/signals';
 import { useMemo, useRef, useState } from 'preact/hooks';
 import { bytesText } from '../../core/base/bytes-text.ts';
+import { showKey } from '../../core/base/ids.ts';
+import { hexOfKey } from '../../core/base/key-text.ts';
 import type { DataWrite, KeyName, KeyResult } from '../data/data-messages.ts';
+import { keyOfName } from '../data/key-name.ts';
 import {
   FORMATS,
   bytesOfBase64,
@@ -106,6 +109,7 @@ export const OpenKey = (props: {
               delete
             </button>
           ) : null}
+          <OwnersLink name={name} />
           <button onClick={closeInnermost}>close</button>
         </>
       }
@@ -217,6 +221,21 @@ export const OpenKey = (props: {
       </div>
     </Panel>
   );
+};
+
+const OwnersLink = ({ name }: { readonly name: KeyName }) => {
+  try {
+    const key = keyOfName(name);
+    const parts = new URLSearchParams({ key: showKey(key), hex: hexOfKey(key) });
+    return (
+      <a class="button" href={`#ring?${parts}`} title="what each replica holds, in Ring">
+        owners
+      </a>
+    );
+  } catch {
+    // The panel says what is wrong with the name.
+    return null;
+  }
 };
 
 const Sibling = (props: {

@@ -10,9 +10,10 @@ import type { CollectionType } from '../../core/datatypes/content.ts';
 import { badArgument } from '../../wire/fields.ts';
 import { PAGE_ROWS } from '../data/data-messages.ts';
 import type { DataWrite, EntryPage, WriteOutcome } from '../data/data-messages.ts';
+import { keyNamed } from '../data/key-name.ts';
 import { byOrder } from '../data/key-tree.ts';
 import { base64Of, escapedName, previewOf } from '../data/value-text.ts';
-import { TIMEOUT_MS, decoded, keyNamed } from './query.ts';
+import { TIMEOUT_MS, decoded } from './query.ts';
 
 type Entry = readonly Uint8Array[];
 type EntryWrite = Extract<DataWrite, { readonly type: 'entry' }>;

@@ -9,8 +9,8 @@ import { entriesIn } from '../../core/datatypes/collections.ts';
 import { summaryOfContent } from '../../core/datatypes/summary.ts';
 import { PAGE_ROWS } from '../data/data-messages.ts';
 import type { RowSummary, RowsResult } from '../data/data-messages.ts';
+import { bytesNamed } from '../data/key-name.ts';
 import { previewOf } from '../data/value-text.ts';
-import { bytesNamed } from './query.ts';
 import type { Query, QueryRun } from './query.ts';
 
 const PREVIEW_BYTES = 80;

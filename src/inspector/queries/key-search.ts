@@ -5,10 +5,10 @@ import { Glob } from '../../core/datatypes/commands/glob.ts';
 import { badArgument } from '../../wire/fields.ts';
 import { PAGE_ROWS } from '../data/data-messages.ts';
 import type { SearchResult, TreeRow } from '../data/data-messages.ts';
+import { bytesNamed, keyNamed } from '../data/key-name.ts';
 import { treeOf } from '../data/key-tree.ts';
 import { factsOf } from './key-facts.ts';
 import { KeyScan } from './key-scan.ts';
-import { bytesNamed, keyNamed } from './query.ts';
 import type { Query, QueryRun } from './query.ts';
 
 export class KeySearch {

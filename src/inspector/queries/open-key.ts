@@ -7,11 +7,12 @@ import { isCollection } from '../../core/datatypes/collections.ts';
 import type { CollectionType } from '../../core/datatypes/content.ts';
 import { VALUE_BYTES_MAX } from '../data/data-messages.ts';
 import type { EntryPage, KeyFacts, KeyResult } from '../data/data-messages.ts';
+import { keyNamed } from '../data/key-name.ts';
 import { base64Of } from '../data/value-text.ts';
 import { entryPageOf, findEntry, pageStartOf, readEntries } from './collection-entries.ts';
 import type { PageStart } from './collection-entries.ts';
 import { meaningOf, outlineOf, strongVersionOf, ttlMsOf } from './key-facts.ts';
-import { TIMEOUT_MS, decoded, keyNamed } from './query.ts';
+import { TIMEOUT_MS, decoded } from './query.ts';
 import type { Query, QueryRun } from './query.ts';
 
 export type Opened = { readonly key: KeyInput; readonly seen: Values };

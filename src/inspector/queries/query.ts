@@ -1,9 +1,9 @@
 /** What the queries of the Data view share. Each uses an ordinary client until its signal aborts. */
-import type { Client, KeyInput } from '../../client/api/client.ts';
+import type { Client } from '../../client/api/client.ts';
 import type { Turns } from '../../node/runtime/turns/turns.ts';
 import { badArgument } from '../../wire/fields.ts';
-import type { DataQuery, KeyName } from '../data/data-messages.ts';
-import { bytesOfBase64, bytesOfName } from '../data/value-text.ts';
+import type { DataQuery } from '../data/data-messages.ts';
+import { bytesOfBase64 } from '../data/value-text.ts';
 
 export type QueryRun<Result> = {
   readonly client: Client;
@@ -22,11 +22,6 @@ export type Query<Type> = Extract<DataQuery, { readonly type: Type }>;
 /** A person waits for the outcome. */
 export const TIMEOUT_MS = 3000;
 
-export const bytesNamed = (text: unknown, what: string): Uint8Array => {
-  if (typeof text !== 'string') throw badArgument(what, 'text', text);
-  return bytesOfName(text, what);
-};
-
 export const decoded = (text: unknown, what: string): Uint8Array => {
   try {
     if (typeof text === 'string') return bytesOfBase64(text);
@@ -35,9 +30,3 @@ export const decoded = (text: unknown, what: string): Uint8Array => {
   }
   throw badArgument(what, 'base64', text);
 };
-
-/** Throws if a name is no escaped text. */
-export const keyNamed = ({ key, sort, database = 0 }: KeyName): KeyInput =>
-  sort === undefined
-    ? { database, name: bytesNamed(key, 'the key') }
-    : [bytesNamed(key, 'the group'), bytesNamed(sort, 'the sort key')];
