@@ -397,6 +397,7 @@ data('values are stored and shown as typed, and only a field has escapes', async
   await box('field').fill(String.raw`a\tb`);
   await enter('value', `${typed}\nsecond line`);
   await becomes(() => db.mapOf('typed:map').get('a\tb'), `${typed}\nsecond line`);
+  await entry(`${typed}\\nsecond line`).waitFor();
   await db.setOf('typed:set').add('first');
   await visit('open', { key: 'typed:set' });
   await enter('member', typed);

@@ -8,7 +8,7 @@ export const FORMATS = ['text', 'JSON', 'hex'] as const;
 export type Format = (typeof FORMATS)[number];
 
 const HEX_LINE_BYTES = 8;
-const UNPRINTABLE = /[\p{C}\p{Zl}\p{Zp}]/u;
+const UNPRINTABLE = /[\p{C}\p{Zl}\p{Zp}]/gu;
 const CBOR_BYTES_MAX = 32 * 1024;
 /** Deeper levels are indented no further, so that the text grows only linearly. */
 const INDENT_LEVELS_MAX = 12;
@@ -25,14 +25,16 @@ export const bytesOfName = (text: string, what: string): Uint8Array => {
   );
 };
 
-/** At most `bytesMax` of a value on one line. It is escaped unless it is printable text. */
+/** At most `bytesMax` of a value on one line. In text, only what is unprintable is escaped. */
 export const previewOf = (value: Uint8Array, bytesMax: number): string => {
   const cbor = cborTextOf(value);
   const whole = cbor === undefined ? value : new TextEncoder().encode(`CBOR ${cbor}`);
   const shown = whole.subarray(0, bytesMax);
   const isCut = shown.length < whole.length;
   const text = textOf(shown, isCut ? 'beginning' : 'whole');
-  const line = text === undefined || UNPRINTABLE.test(text) ? escapedName(shown) : text;
+  const line =
+    text?.replace(UNPRINTABLE, (each) => showBytes(new TextEncoder().encode(each))) ??
+    escapedName(shown);
   return isCut ? `${line}…` : line;
 };
 
