@@ -1,5 +1,5 @@
 /** Finds the parts of a value that JSON or CBOR would silently lose or damage. */
-import { classOf, inThisRealm } from '../../core/base/realms.ts';
+import { builtInNameOf, classOf, inThisRealm } from '../../core/base/realms.ts';
 import { wellFormed } from '../../wire/fields.ts';
 
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
@@ -39,7 +39,8 @@ export const forCbor = (value: unknown): unknown => {
   if (Array.isArray(value)) return itemsForCbor(value);
   const kind = classOf(value);
   if (kind !== 'Object' && CBOR_CLASSES.some((each) => value instanceof each)) return value;
-  if (Symbol.iterator in value) {
+  const isPlain = kind === 'Object' && builtInNameOf(value) === 'Object';
+  if (!isPlain && Symbol.iterator in value) {
     const items = [...(value as Iterable<unknown>)];
     const made = itemsForCbor(items);
     // Any other iterable is stored as an array, and may be used up by now.

@@ -18,7 +18,7 @@ export const isDate = (value: unknown): value is Date =>
   (classOf(value) === 'Date' && !(Symbol.toStringTag in (value as object)));
 
 /** The name of a value's own class, unless a program has defined that class. */
-const builtInNameOf = (value: object): string | undefined => {
+export const builtInNameOf = (value: object): string | undefined => {
   const made: unknown = Object.getPrototypeOf(value)?.constructor;
   if (typeof made !== 'function') return undefined;
   const isBuiltIn =

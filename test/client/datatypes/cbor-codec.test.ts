@@ -91,4 +91,15 @@ codec('refuses counts that the bytes cannot hold, alone or nested', () => {
   }
 });
 
+codec('keeps the fields of a plain object that is also iterable', () => {
+  const page = {
+    items: [1, 2],
+    next: 'cursor',
+    [Symbol.iterator]() {
+      return this.items.values();
+    },
+  };
+  assert.deepEqual(decode(encode({ page })), { page: { items: [1, 2], next: 'cursor' } });
+});
+
 codec.run();
