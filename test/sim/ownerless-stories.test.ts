@@ -207,6 +207,19 @@ stories('the first SET NX of a new cluster succeeds, with or without a strong pr
   }
 });
 
+stories('the first SET NX waits for an owner that is only just starting', () => {
+  const world = new World({ seed: 1, nodes: 2, n: 1, digest: nodeDigest, strong: STRONG });
+  world.start(world.hosts[0]);
+  world.clock.advance(2500);
+  const sent = [0, 1, 2, 3, 4, 5].map((at) =>
+    send(world, 0, requestOf('set 1 nx', { key: keyOfText(`k${at}`), timeoutMs: 5000 })),
+  );
+  world.clock.advance(100);
+  world.start(world.hosts[1]);
+  world.clock.advance(5000);
+  for (const { reply } of sent) assert.equal(lastOf(reply), 'OK');
+});
+
 stories('every SET NX succeeds during a join with N = 1', () => {
   for (let seed = 1; seed <= 4; seed++) {
     const { world, run } = typed({ seed, nodes: 3, founders: 2, n: 1 });
