@@ -58,6 +58,8 @@ catchUp('beside a full disk, only the full node may be stopped', async () => {
   try {
     await cluster.stop('n3');
     await cluster.startNode('n3', 'this-version', ['--replica-free-bytes-min', '1024GiB']);
+    // The hints for these writes stay undelivered.
+    for (const key of ['a', 'b']) await cli(['put', key, 'v'], cluster.urlOf('n1'));
     const own = await cli(['status', '--wait', '1m'], cluster.urlOf('n3'));
     assert.equal(own.code, 0, own.stderr);
     // A list of addresses does not say which node is to be stopped.

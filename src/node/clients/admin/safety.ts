@@ -2,9 +2,18 @@
 import { counted } from '../../../core/base/counted.ts';
 import type { BehindReport, Status } from '../../runtime/telemetry/status.ts';
 
-/** Returns a description of each obstacle, or an empty list if a node may be stopped now. */
-export const obstaclesAmong = (statuses: readonly Status[]): readonly string[] => {
-  const obstacles = [...statuses.flatMap(obstaclesAt), ...nodesBehind(statuses)];
+/**
+ * Returns a description of each obstacle, or an empty list if a node may be stopped now. If only the
+ * node `stopped` is to be stopped, the hints for it are no obstacle.
+ */
+export const obstaclesAmong = (
+  statuses: readonly Status[],
+  stopped?: string,
+): readonly string[] => {
+  const obstacles = [
+    ...statuses.flatMap((status) => obstaclesAt(status, stopped)),
+    ...nodesBehind(statuses),
+  ];
   if (obstacles.length > 0) return [...new Set(obstacles)];
   // A node that has missed a change reports no obstacle, so compare the nodes' views.
   const views = statuses.map((status) =>
@@ -18,9 +27,10 @@ export const obstaclesAmong = (statuses: readonly Status[]): readonly string[] =
   return digests.size > 1 ? ['the nodes do not agree on the acceptors of strong keys yet'] : [];
 };
 
-const obstaclesAt = (status: Status): readonly string[] => {
+const obstaclesAt = (status: Status, stopped: string | undefined): readonly string[] => {
   const { node, nodes, incomplete, transfers, votes, tlsRefusals } = status;
-  const { state = 'not a member', hints = 0 } = nodes.find(({ id }) => id === node) ?? {};
+  const { state = 'not a member', hints: kept = 0 } = nodes.find(({ id }) => id === node) ?? {};
+  const hints = kept - (nodes.find(({ id }) => id === stopped && id !== node)?.hints ?? 0);
   const { missing, moving } = votes;
   const down = nodesIn(status).filter(({ health }) => health === 'down');
   const refused = (id: string): string | false => {
