@@ -3,6 +3,7 @@ import * as assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import { promisify } from 'node:util';
 import { coterieStore } from '../../src/client/express-session.ts';
+import { keyOfText } from '../../src/core/base/ids.ts';
 import { suite } from '../suite.ts';
 import { loseAnswer, simulated, simulatedStrong } from './simulated.ts';
 import type { Simulated } from './simulated.ts';
@@ -184,10 +185,34 @@ for (const [winner, loser] of RACES) {
         };
         let bothApplied = 0;
         for (let lateMs = -3; lateMs <= 3; lateMs += 0.5) bothApplied += Number(await race(lateMs));
-        assert.ok(bothApplied > 0 || prefix === STRONG, 'some races were close');
+        // One node orders both conditions, and each of these two rules out the other.
+        if (winner === 'expire' && loser === 'regenerate') assert.equal(bothApplied, 0);
+        else assert.ok(bothApplied > 0 || prefix === STRONG, 'some races were close');
       });
     }
   });
+
+  generations(`${loser} in another site never undoes a concurrent ${winner}`, () =>
+    simulated(
+      async (cluster) => {
+        for (const skewMs of [0, 2000, -2000]) {
+          const losing = serverOf(cluster, { at: 0, skewMs });
+          const winning = serverOf(cluster, { at: 1, skewMs: -skewMs });
+          const sid = `skew ${skewMs}`;
+          await losing.create(sid);
+          await cluster.after(500);
+          const [lost, won] = await Promise.all([losing[loser](sid), winning[winner](sid)]);
+          assert.deepEqual([lost, won ?? 'ok'], ['ok', 'ok']);
+          await cluster.after(500);
+          assert.deepEqual(await losing.get(sid), winner === 'regenerate' ? sessionOf('g2') : null);
+        }
+      },
+      2,
+      [],
+      [],
+      { sites: ['eu', 'us'], n: 1, siteDelayMs: 50 },
+    ),
+  );
 }
 
 generations('of two simultaneous regenerations of a strong key, exactly one succeeds', () =>
@@ -224,7 +249,11 @@ for (const isRetried of [false, true]) {
       const { world, after } = cluster;
       const one = serverOf(cluster, { skewMs: isRetried ? 2000 : 0 });
       const other = serverOf(cluster, { at: 1, skewMs: isRetried ? -2000 : 0 });
-      const sids = Array.from({ length: 30 }, (_, index) => `a${index}`);
+      // Only the node that orders a key keeps a conditional put of it.
+      const [{ id, node }] = world.hosts;
+      const isOrderedThere = (sid) => node.ringView.ownersOf(keyOfText(ORDINARY + sid))[0] === id;
+      const all = Array.from({ length: 200 }, (_, index) => `a${index}`);
+      const sids = all.filter(isOrderedThere).slice(0, 30);
       await Promise.all(sids.map(other.create));
       const { send } = one.link;
       const lost = { type: 'failed', code: 'TIMEOUT', message: 'lost', details: {} };
@@ -234,9 +263,13 @@ for (const isRetried of [false, true]) {
         send(request, () => undefined);
         after(100).then(() => reply(lost));
       };
-      const first = sids.map((sid, at) => after(at / 20).then(() => one.save(sid, { count: 0 })));
-      await after(4);
+      // The links break after the save and its put have each read, while the writes are on their way.
+      const { delayMs } = world.network.faults;
+      world.network.faults.delayMs = [10, 10];
+      const first = sids.map((sid) => one.save(sid, { count: 0 }));
+      await after(46);
       const mend = world.cutOff([world.hosts[0]]);
+      world.network.faults.delayMs = delayMs;
       await Promise.all(first);
       // A record recognizes a retried put until 32 others have followed it.
       const saves = isRetried ? 40 : 1;
