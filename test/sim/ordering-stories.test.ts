@@ -181,6 +181,24 @@ stories('a delete with R = 1 and W = 1 needs no second owner', () =>
   }),
 );
 
+stories('a delete with less than the usual R needs no more owners than its own R', async () => {
+  const cluster = orderedCluster({ nodes: 3, prefixDefaults: [{ prefix: keyOfText('k'), r: 3 }] });
+  const [near, far] = othersOf(cluster, 'k');
+  const db = clientAt(cluster, near);
+  await cluster.run(db.put('k', 'v', { w: 3 }));
+  cluster.world.crash(far, 'kill');
+  await cluster.run(cluster.sleep(3000).then(() => db.delete('k', { r: 2 })));
+  assert.deepEqual((await cluster.run(db.get('k', { r: 2 }))).values, []);
+});
+
+stories('a delete succeeds although replicas take over a second to answer', () =>
+  besideOrderer(async ({ cluster, clients: [db] }) => {
+    cluster.world.network.faults.delayMs = [550, 551];
+    await db.delete('k', { timeoutMs: 30_000 });
+    assert.deepEqual((await db.get('k')).values, []);
+  }),
+);
+
 stories('a last-write-wins delete has no condition, which a node would reject', () =>
   besideOrderer(async ({ clients: [db] }) => {
     await db.delete('k', { lastWriteWins: true });

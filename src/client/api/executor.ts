@@ -56,7 +56,7 @@ export type Timed<Options extends OperationOptions = OperationOptions> = Options
 };
 export type RunMore = Pick<
   OperationPlan,
-  'part' | 'earlier' | 'tries' | 'isUnrepeatable' | 'key' | 'bytes' | 'hedging'
+  'part' | 'earlier' | 'tries' | 'quorumRetriesMax' | 'isUnrepeatable' | 'key' | 'bytes' | 'hedging'
 > & {
   /** The keys that the operation may change, in the order of the request's parts. */
   readonly writes?: readonly Key[] | undefined;

@@ -80,14 +80,14 @@ export class Updater {
 
   /**
    * Deletes what it reads. Of many deletes at once each leaves a sibling, too, if only a tombstone.
-   * A write since the read, such as a renewal, would outlive the delete, so at first the delete is conditional, and
-   * starts over if the key has changed (RULES T11).
+   * A write since the read, such as a renewal, would outlive the delete, so at first the delete is
+   * conditional, and starts over if the key has changed (RULES T11).
    */
   delete(turn: Turn): Promise<Applied> {
     const { key, options } = turn;
     const { clock } = this.#executor;
     const nowMs = clock.monotonicMs();
-    const checksUntilMs = nowMs + (options.deadlineMs - nowMs) * CHECKED_SHARE;
+    let checksUntilMs = nowMs + (options.deadlineMs - nowMs) * CHECKED_SHARE;
     let mayBeApplied = false;
     let typedConflicts = 0;
     const once = async (): Promise<Applied> => {
@@ -101,10 +101,14 @@ export class Updater {
         const isChecked =
           clock.monotonicMs() < checksUntilMs && typedConflicts < TYPED_CONFLICTS_MAX;
         const condition = isChecked ? conditionOn(read, options) : undefined;
+        const isTentative = condition !== undefined;
+        const terms = { ...options, context, ...condition, isTentative };
         try {
-          return await this.#writer.write(key, 'tombstone', { ...options, context, ...condition });
+          return await this.#writer.write(key, 'tombstone', terms);
         } catch (error) {
-          if (condition === undefined || !isUnmet(error)) throw error;
+          if (!isTentative || !(isUnmet(error) || lacksQuorum(error))) throw error;
+          // The node's read for the condition may need more owners, or less time, than ours did.
+          if (lacksQuorum(error)) checksUntilMs = -Infinity;
           mayBeApplied ||= error.outcome === 'unknown';
           if (error.details['typed'] === true) typedConflicts += 1;
         }
@@ -274,6 +278,9 @@ const conditionOn = (
   // Two deletes of an absent key do not conflict.
   return read.state === 'found' ? { ifContext: true } : { ifAbsent: true };
 };
+
+const lacksQuorum = (error: unknown): error is CoterieError & { readonly outcome: 'refused' } =>
+  error instanceof CoterieError && error.code === 'QUORUM_NOT_MET' && error.outcome === 'refused';
 
 /** A key whose only copy is damaged cannot be read, and its delete needs no context. */
 const unlessDamaged = (error: unknown): undefined => {

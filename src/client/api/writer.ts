@@ -17,6 +17,9 @@ import type { Stamps } from './stamps.ts';
 /** Set by a writer whose readers ignore a stale sibling. Programs cannot give it as an option. */
 type Hedgeable = { readonly isHedgeable?: boolean };
 
+/** Set by a writer that has another write to try if this one is refused for lack of a quorum. */
+type Tentative = { readonly isTentative?: boolean };
+
 const HEDGED_BYTES_MAX = knob('hedging.putBytes', 16 * 1024, [1]);
 
 export class Writer {
@@ -37,7 +40,7 @@ export class Writer {
   async write(
     key: Key,
     value: Uint8Array | 'tombstone',
-    options: Timed<WriteOptions & KeptExpiry & Hedgeable>,
+    options: Timed<WriteOptions & KeptExpiry & Hedgeable & Tentative>,
   ): Promise<Applied> {
     return this.put(this.newPut(key, value, options), options);
   }
@@ -45,7 +48,7 @@ export class Writer {
   /** `earlier`: how a try before this one failed. */
   async put(
     put: NewPut,
-    options: Timed<PutOptions & Hedgeable>,
+    options: Timed<PutOptions & Hedgeable & Tentative>,
     earlier?: CoterieError,
   ): Promise<Applied> {
     try {
@@ -99,14 +102,15 @@ export class Writer {
 
   async #send(
     put: NewPut,
-    options: Timed<PutOptions & Hedgeable>,
+    options: Timed<PutOptions & Hedgeable & Tentative>,
     earlier?: CoterieError,
   ): Promise<Applied> {
     const build: BuildRequest = (timeoutMs, attempt) => this.tryOf(put, timeoutMs, attempt);
     try {
       const mayHedge = options.isHedgeable === true && put.value.length <= HEDGED_BYTES_MAX.value;
       const hedging = this.#executor.hedgingOf(put, mayHedge);
-      const more = { key: put.key, earlier, writes: [put.key], hedging };
+      const usual = { key: put.key, earlier, writes: [put.key], hedging };
+      const more = options.isTentative === true ? { quorumRetriesMax: 0, ...usual } : usual;
       return this.applied(put, await this.#executor.run(build, options, more));
     } finally {
       this.#stamps.forget(put);
