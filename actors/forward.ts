@@ -23,6 +23,8 @@ export type ForwardEvent =
 export type ForwardPorts = {
   /** Answers with `put.answered`, or not at all. */
   forward(request: RequestId, put: PutCommand, to: NodeId): void;
+  /** Tells a silent node that another one has applied the put. */
+  withdraw(request: RequestId, from: NodeId): void;
   reply(request: RequestId, reply: PutReply): void;
 };
 
@@ -92,8 +94,13 @@ export const forwardMachine = setup({
     })),
     recordLoss: assign(({ context, event }) => ({ lost: [...context.lost, event.node] })),
     passOn: ({ context, event }) => {
-      const { ports, request } = context.input;
-      if (event.type === 'put.answered') ports.reply(request, asWhole(context, event));
+      if (event.type !== 'put.answered') return;
+      const { ports, request, applier } = context.input;
+      // Later writes may push the put's id out of the record before a silent orderer resumes.
+      if (applier !== undefined && event.reply.type === 'applied')
+        for (const node of silentOf(context))
+          if (node !== event.node) ports.withdraw(request, node);
+      ports.reply(request, asWhole(context, event));
     },
     replyFailed: ({ context }) => {
       const { ports, request } = context.input;

@@ -30,6 +30,7 @@ const coordinator = () => {
       },
       ports: {
         forward: (_request, { attempt }, to) => log.push(`${to} attempt ${attempt}`),
+        withdraw: (_request, from) => log.push(`${from} withdrawn`),
         reply: (_request, reply) => replies.push(reply),
       },
     },

@@ -129,6 +129,24 @@ stories('a frozen orderer costs a put at most half of a short timeout', () =>
   }),
 );
 
+// The pause begins before the put arrives, or at some moment of the orderer's read.
+for (const afterMs of [0, 1, 2]) {
+  stories(`a put does not return when its orderer pauses ${afterMs} ms after the call`, () =>
+    besideOrderer(async ({ cluster, clients: [db], orderer }) => {
+      await db.delete('k');
+      await cluster.sleep(50);
+      void cluster.sleep(afterMs).then(() => orderer.clock.pause(900));
+      // A record remembers the ids of its last 32 overwritten puts.
+      for (let holder = 0; holder < 20; holder++) {
+        await db.put('k', `holder ${holder}`, { ifAbsent: true });
+        await db.delete('k');
+      }
+      await cluster.sleep(1200);
+      assert.equal((await db.get('k', { r: 3 })).text(), undefined);
+    }),
+  );
+}
+
 stories('a condition that already fails is refused without its orderer', () =>
   besideOrderer(async ({ clients: [db], timed, orderer }) => {
     orderer.clock.pause(20_000);

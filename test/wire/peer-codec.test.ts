@@ -115,6 +115,7 @@ const ONE_OF_EACH: readonly PeerMessage[] = [
   { type: 'deliver', batch: 4, round: 3, entries: [], hasMore: true },
   { type: 'catch-up.ask', request: 4, sources: ['n1', 'n2'], hasMissedWrites: true },
   { type: 'catch-up.done', request: 4 },
+  { type: 'forward.withdrawn', request: 4 },
   { type: 'flush', id: '00000000000000aa', isOver: true },
   { type: 'restart.keep', token: '00000000000000aa', untilMs: 600_000.5 },
   { type: 'restart.claim', token: '00000000000000aa', claimant: '00000000000000bb' },

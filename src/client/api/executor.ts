@@ -55,7 +55,7 @@ export type Timed<Options extends OperationOptions = OperationOptions> = Options
   readonly deadlineMs: number;
 };
 export type RunMore = Pick<
-  OperationPlan,
+  Partial<OperationPlan>,
   'part' | 'earlier' | 'tries' | 'quorumRetriesMax' | 'isUnrepeatable' | 'key' | 'bytes' | 'hedging'
 > & {
   /** The keys that the operation may change, in the order of the request's parts. */

@@ -131,6 +131,10 @@ export class CoordinatorPorts {
       const beginByMs = deadlines.onClockOf(to, Math.min(timeoutMs, awaitedMs));
       send(to, { type: 'forward', request, put: { ...put, timeoutMs }, scope, beginByMs, path });
     },
+    withdraw: (request, from) => {
+      const { self, send } = this.#parts;
+      if (from !== self) send(from, { type: 'forward.withdrawn', request });
+    },
     reply: (request, reply) => this.putReplies.answer(request, reply),
   };
 

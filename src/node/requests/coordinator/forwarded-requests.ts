@@ -2,6 +2,7 @@
  * Accepts a forwarded request only before its begin-by time (RULES A17), and only once, so that a
  * duplicate cannot apply a request that was refused.
  */
+import type { Deadline } from '../../../core/base/deadline.ts';
 import type { NodeId } from '../../../core/base/ids.ts';
 import { LastSeen } from '../../../core/collections/last-seen.ts';
 import type { Late, RequestId } from '../../../wire/peer-messages.ts';
@@ -25,6 +26,8 @@ const numberOf = ({ request, submission = 0 }: Forwarded): number =>
 export class ForwardedRequests {
   readonly #deadlines: Deadlines;
   readonly #taken = new LastSeen<NodeId>(TAKEN_MAX);
+  /** The deadlines of unanswered puts, by sender and request. */
+  readonly #open = new Map<string, Deadline>();
 
   constructor(deadlines: Deadlines) {
     this.#deadlines = deadlines;
@@ -35,6 +38,19 @@ export class ForwardedRequests {
     if (!this.#deadlines.hasPassed(message.beginByMs)) return true;
     reply(this.giveBack(from, message));
     return false;
+  }
+
+  /** Lets the sender of a put withdraw it, until the returned function is called. */
+  open(from: NodeId, request: RequestId, deadline: Deadline): () => void {
+    const name = `${request} ${from}`;
+    this.#open.set(name, deadline);
+    return () => void this.#open.delete(name);
+  }
+
+  /** Keeps a put from beginning, even if it has not been taken yet (RULES T11). */
+  withdraw(from: NodeId, request: RequestId): void {
+    this.#taken.seen(from, request);
+    this.#open.get(`${request} ${from}`)?.abandonIn(0);
   }
 
   /**
