@@ -80,9 +80,8 @@ export const contentOfResult = (
   if ((type !== 'map' && type !== 'sorted-set') || items.length % 2 !== 0) {
     throw badArgument('a map', 'pairs', result);
   }
-  const fields = items.flatMap((name, at) =>
-    at % 2 === 0 ? [[name, items[at + 1]!] as const] : [],
-  );
+  const fields: (readonly [Uint8Array, Uint8Array])[] = [];
+  for (let at = 0; at < items.length; at += 2) fields.push([items[at]!, items[at + 1]!]);
   if (type === 'map') return { type, fields };
   return { type, scores: fields.map(([member, score]) => [member, scoreOf(score)]) };
 };

@@ -4,7 +4,7 @@
  *   const carts = client.as(json<Cart>());
  *   await carts.put('cart:alice', { milk: 2 });
  */
-import { strictUtf8, utf8 } from '../../core/base/bytes.ts';
+import { strictUtf8, textIn, utf8 } from '../../core/base/bytes.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import { showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
@@ -26,7 +26,7 @@ export const bytes: Codec<Uint8Array> = { encode: (value) => value, decode: (val
 /** UTF-8; refuses other bytes. */
 export const text: Codec<string> = {
   encode: (value) => utf8.encode(value),
-  decode: (value) => orRefuse('UTF-8 text', () => strictUtf8.decode(value)),
+  decode: (value) => textIn(value, 0, value.length) ?? refuse('UTF-8 text'),
 };
 
 /**
@@ -70,12 +70,16 @@ export const cbor = <T = unknown>(): Codec<T> => ({
   decode: (value) => orRefuse('CBOR', () => decodeCbor(value) as T),
 });
 
+const refuse = (what: string): never => {
+  throw new CoterieError('BAD_ARGUMENT', `a stored value is not ${what}`);
+};
+
 const orRefuse = <T>(what: string, decode: () => T): T => {
   try {
     return decode();
   } catch {
     // The parser's own message would quote the value.
-    throw new CoterieError('BAD_ARGUMENT', `a stored value is not ${what}`);
+    return refuse(what);
   }
 };
 

@@ -269,6 +269,8 @@ export class MapHandle<T = string> extends Handle<Map<string, T>, T> {
 
   protected wholeOf(state: Shown): Map<string, T> {
     const fields = contentAs('map', state)?.fields ?? [];
-    return new Map(fields.map(([name, value]) => [text.decode(name), this.codec.decode(value)]));
+    const map = new Map<string, T>();
+    for (const field of fields) map.set(text.decode(field[0]), this.codec.decode(field[1]));
+    return map;
   }
 }
