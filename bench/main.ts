@@ -35,6 +35,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     measures: 'a cache stampede, and a light client beside a flood',
     run: () => import('./stampede/main.ts'),
   },
+  many: {
+    measures: 'reads of many keys, and another client beside a flood of them',
+    run: () => import('./many/main.ts'),
+  },
   bulk: {
     measures: 'work on the whole data: refills, joins, catching up, backups and restores',
     run: () => import('./bulk/main.ts'),
