@@ -92,7 +92,8 @@ export const loggingOnly = (
 ): ClientHandler => ({
   ...handler,
   handle: (request, reply, deadline) => {
-    if (request.type === 'operate') return handler.handle(request, reply, deadline);
+    if (request.type === 'operate' || request.type === 'get-many')
+      return handler.handle(request, reply, deadline);
     const hear: typeof reply = (answer) => {
       const timing = timer.take(answer);
       timer.count(timing);

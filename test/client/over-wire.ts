@@ -2,6 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { CoterieError } from '../../src/core/base/errors.ts';
 import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
+import { partsIn } from '../../src/wire/client-messages.ts';
 import { decodeServerReply, encodeServerReply, failedReply } from '../../src/wire/reply-codec.ts';
 import { decodeClientRequest } from '../../src/wire/request-decoder.ts';
 import { encodeClientRequest } from '../../src/wire/request-encoder.ts';
@@ -13,7 +14,10 @@ const ID = 1;
  * settings in which the nodes differ from the defaults.
  */
 export const askOverWire = (world, host, request, reply, config = {}) => {
-  const hear = (answer) => reply(received(answer));
+  const hear = (answer) => {
+    const got = received(answer);
+    for (const each of got.type === 'parts' ? partsIn(got) : [got]) reply(each);
+  };
   const decoded = decodedBy({ ...DEFAULT_CONFIG, ...config }, encodeClientRequest(ID, request));
   if (decoded.type === 'request') world.ask(host, decoded.request, hear);
   else world.clock.schedule(() => hear(failedReply(decoded.error)), 0);

@@ -7,7 +7,8 @@ import { suite } from '../suite.ts';
 
 const compiler = suite('the machines that must compile');
 
-const OF_REQUESTS = `put get forward all-sites operation strong-request consensus scan range watcher
+const OF_REQUESTS =
+  `put get get-many forward all-sites operation strong-request consensus scan range watcher
   publish subscribe batched-put batched-get`.split(/\s+/);
 const OF_BACKGROUND_TASKS = ['writeBuffer', 'streams', 'transfer'];
 const SUPERVISOR_AND_CHILDREN = ['node', 'exchange', 'catchUp', 'declaration', 'shardChange'];

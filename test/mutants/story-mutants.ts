@@ -29,6 +29,33 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['actors/aside', 'grown(wellMsMin)', 'wellMsMin']],
     story: ['test/sim/aside-return-stories', 'swaps die out'],
   },
+  // Seeds send no MGET, and read few batches that meet a stale or rebuilding owner.
+  {
+    name: 'a batch that takes different copies for agreed (A30)',
+    changes: [['src/core/quorum/agreement', 'a.low === b.low && a.high === b.high', 'true']],
+    story: ['test/sim/many-stories', 'a stale coordinator'],
+  },
+  {
+    name: 'a batch that believes an incomplete owner (A30)',
+    changes: [
+      [
+        'src/node/requests/replica/replica',
+        '!ring.isOwner(partition) || !completeness.isComplete(partition)',
+        '!ring.isOwner(partition)',
+      ],
+    ],
+    story: ['test/sim/many-stories', 'an owner that lost its disk'],
+  },
+  {
+    name: 'a write that passes an earlier MGET (A30)',
+    changes: [['src/redis/pipeline', 'this.#gets.sharesKeyWith(plan.parts)', 'false']],
+    story: ['test/redis/requests/many-gets', 'a later write of a key waits'],
+  },
+  {
+    name: 'an MGET that shows less than the one before it (A30)',
+    changes: [['src/redis/requests/many-gets', 'overtaken.has(key)', 'false']],
+    story: ['test/redis/requests/many-gets', 'a second MGET'],
+  },
   // Seeds do not judge what operators are shown.
   {
     name: 'a slow reader that makes its command slow',

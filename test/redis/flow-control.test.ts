@@ -155,7 +155,7 @@ flow('an MGET drops what it holds while it waits, and no later write of its keys
   const heldBytes = budget.heldBytes;
   const value = new Uint8Array(700_000);
   client.send('MGET a b c', 'INCR other', 'SET a new');
-  assert.deepEqual(texts(), ['a: get', 'b: get', 'c: get', 'other: incr']);
+  assert.deepEqual(texts(), ['other: incr', 'a: get', 'b: get', 'c: get']);
   for (const { text, answer } of asked.splice(0)) answer(text === 'other: incr' ? 1n : value);
   assert.deepEqual([texts(), budget.heldBytes - heldBytes < 1000], [[], true]);
   for (const { events } of stuck) events.closed();

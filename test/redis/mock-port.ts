@@ -16,7 +16,10 @@ import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { activityOn } from '../client-activity.ts';
 import { encoded, replyParser } from './resp-client.ts';
 
-/** `asked` lists the requests that reached the node, each with ways to answer it. */
+/**
+ * `asked` lists the requests that reached the node, each with ways to answer it. With
+ * `holdsMany`, `many` lists the reads of many keys. Otherwise they find no agreed key.
+ */
 export const portWith = ({
   tokens,
   links,
@@ -24,6 +27,7 @@ export const portWith = ({
   logged,
   partitions = 0,
   capacity = Infinity,
+  holdsMany = false,
   ...config
 } = {}) => {
   const time = new WorldClock();
@@ -35,7 +39,21 @@ export const portWith = ({
       act(...args);
       time.advance(1);
     };
-  const handle = ({ key = '', commands = [], after }, reply, { leftMs }) =>
+  const many = [];
+  const readMany = ({ requests }, reply) => {
+    if (!holdsMany) return reply({ type: 'done' });
+    /** Takes a value for each key, or undefined where the owners disagree. */
+    const answer = settled((...values) => {
+      const indexes = [...values.keys()].filter((at) => values[at] !== undefined);
+      const answers = indexes.map((at) => ({ type: 'value', values: [values[at]] }));
+      if (indexes.length > 0) reply({ type: 'parts', indexes, answers });
+      reply({ type: 'done' });
+    });
+    many.push({ keys: requests.map(({ key }) => key), reply: settled(reply), answer });
+  };
+  const handle = (request, reply, deadline) =>
+    (request.type === 'get-many' ? readMany : handleOne)(request, reply, deadline);
+  const handleOne = ({ key = '', commands = [], after }, reply, { leftMs }) =>
     asked.push({
       after,
       leftMs,
@@ -142,6 +160,7 @@ export const portWith = ({
     time,
     clock,
     asked,
+    many,
     connect,
     client: connect(),
     stall: () => stalledAt.push(time.nowMs),

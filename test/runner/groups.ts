@@ -137,6 +137,7 @@ const LONG: readonly string[] = [
   'sim/eviction-stories',
   'sim/latency',
   'sim/link-stories',
+  'sim/many-stories',
   'sim/merger',
   'sim/move-stories',
   'sim/narrow-stories',

@@ -171,6 +171,17 @@ const ONE_OF_EACH: readonly PeerMessage[] = [
   { type: 'listed', request: 7, keys: [], next: bytes },
   { type: 'list', request: 7, partition: 0, limit: 1, groups: true },
   { type: 'list', request: 7, partition: 0, limit: 1, database: 15 },
+  { type: 'copies.ask', request: 7, ask: 1, values: 1, keys: [key, key] },
+  {
+    type: 'copies',
+    request: 7,
+    ask: 1,
+    copies: [
+      { high: -1, low: 2, expired: 1, record: bytes },
+      { high: 0, low: -5, expired: 0, record: undefined },
+      undefined,
+    ],
+  },
   { type: 'rows.ask', request: 7, read: 1, group: key, count: 9, reverse: true, from: '', to: 'b' },
   {
     type: 'rows',

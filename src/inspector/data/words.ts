@@ -17,6 +17,7 @@ const PLAIN_NAMES: ReadonlyMap<string, string> = new Map([
   ['quorumWon', 'quorum met'],
   ['quorumComplete', 'quorum met'],
   ['allAnswered', 'all answered'],
+  ['allSettled', 'no key is open'],
   ['nobodyLeft', 'no owner left to ask'],
   ['isAwaited', 'was asked'],
   ['isAsked', 'was asked'],

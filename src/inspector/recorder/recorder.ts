@@ -265,8 +265,7 @@ export class Recorder implements Watch {
       !wasPassedOn(input as object) &&
       !goesElsewhere(input as object, this.#self)
     ) {
-      const key = keyOf(input as object);
-      if (key !== undefined) this.#hotKeys.touch(key);
+      for (const key of keysOf(input as object)) this.#hotKeys.touch(key);
     }
     this.#alive[machine] = (this.#alive[machine] ?? 0) + 1;
     return ear;
@@ -501,9 +500,14 @@ const wasPassedOn = (input: object): boolean =>
   ((input as { readonly hops?: number }).hops ?? 0) > 0;
 
 /** A scan has none. */
-const keyOf = (input: object): Key | undefined => {
-  const { key, put } = input as { readonly key?: Key; readonly put?: { readonly key: Key } };
-  return put?.key ?? key;
+const keysOf = (input: object): readonly Key[] => {
+  const { key, put, keys } = input as {
+    readonly put?: { readonly key: Key };
+    readonly key?: Key;
+    readonly keys?: readonly Key[];
+  };
+  const one = put?.key ?? key;
+  return one === undefined ? (keys ?? []) : [one];
 };
 
 /** The last five to ten seconds, in units of 4 µs. */

@@ -3,8 +3,10 @@
  * asks two at once, or repeats a put that was applied, or does not hear the answer.
  */
 import { CoterieError } from '../../core/base/errors.ts';
+import type { Key } from '../../core/base/ids.ts';
 import type { Random } from '../../ports/random.ts';
-import type { HandledReply, HandledRequest } from '../../wire/client-messages.ts';
+import { partsIn } from '../../wire/client-messages.ts';
+import type { GetRequest, HandledReply, HandledRequest } from '../../wire/client-messages.ts';
 import { TRIES_MAX } from '../world/scenario.ts';
 import type { OperationPlan } from '../world/scenario.ts';
 import type { Host, World } from '../world/world.ts';
@@ -19,6 +21,8 @@ export type Request = {
   /** The first of the plan's fractions that this request uses. */
   readonly from: number;
   readonly build: (attempt: number) => HandledRequest;
+  /** The request is a get, and travels in a read of these keys, which include its own. */
+  readonly among?: readonly Key[] | undefined;
   /** Called before each node is asked. */
   readonly asked?: () => void;
   /** Called within the node's own call, before the answer travels. */
@@ -26,6 +30,8 @@ export type Request = {
   /** `mayBeWritten`: some try was not refused for certain. */
   readonly done: (reply: HandledReply | undefined, host: Host, mayBeWritten: boolean) => void;
 };
+
+type Hear = (reply: HandledReply) => void;
 
 export type TriesParts = {
   readonly world: World;
@@ -94,9 +100,10 @@ export class Tries {
     );
     targets.forEach((host, i) => {
       request.asked?.();
-      world.ask(
+      this.#ask(
         host,
         build(attempt + i),
+        request.among,
         (reply) => {
           // A lost answer makes the client retry what may already be done.
           if (plan.deaf[from + nth] === true || isOver) return;
@@ -108,6 +115,30 @@ export class Tries {
         (reply) => answered?.(host, reply),
       );
     });
+  }
+
+  #ask(
+    host: Host,
+    asked: HandledRequest,
+    among: Request['among'],
+    reply: Hear,
+    answered: Hear,
+  ): void {
+    const { world, count } = this.#parts;
+    if (among === undefined) return world.ask(host, asked, reply, answered);
+    count('read among many');
+    const get = asked as GetRequest;
+    const own = among.indexOf(get.key);
+    const ownPartTo =
+      (hear: Hear): Hear =>
+      (whole) => {
+        if (whole.type === 'failed') return hear(whole);
+        for (const part of whole.type === 'parts' ? partsIn(whole) : [whole])
+          if (part.type === 'part' && part.index === own) hear(part.answer);
+      };
+    const requests = among.map((key) => ({ ...get, key }));
+    const many = { type: 'get-many', wants: 'parts', requests } as const;
+    world.ask(host, many, ownPartTo(reply), ownPartTo(answered));
   }
 }
 

@@ -4,6 +4,7 @@
  * writes it saw.
  */
 import { hexOf, keyOfText, putId, showKey } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
 import type { Degradation } from '../../core/quorum/read-tally.ts';
 import type { Random } from '../../ports/random.ts';
 import type { HandledReply } from '../../wire/client-messages.ts';
@@ -26,6 +27,8 @@ import type { World } from '../world/world.ts';
 const CALM_OPERATIONS = 4;
 /** Beyond the index of every planned operation. */
 const FAREWELL = 1_000_000;
+/** So often a read is part of a read of many keys (A30). Such a one never asks to degrade. */
+const READ_AMONG_MANY_EVERY = 8;
 /** More than there are keys: a scan of more pages would never end. */
 const PAGES_MAX = 50;
 
@@ -172,6 +175,10 @@ export class Workload {
     return this.#baskets === undefined && mayGo(key);
   }
 
+  #keysAround(key: string): readonly Key[] {
+    return [...new Set([...this.#keys.slice(0, 3), key])].map(keyOfText);
+  }
+
   /** Calls `then` with what it saw, or undefined if no try returned a value. */
   #read(plan: OperationPlan, key: string, then: (seen?: Seen) => void): void {
     const { r, strict } = plan;
@@ -190,6 +197,7 @@ export class Workload {
       plan,
       from: TRIES_MAX,
       build: () => ({ ...request }),
+      among: plan.index % READ_AMONG_MANY_EVERY === 0 ? this.#keysAround(key) : undefined,
       answered: (host, reply) => {
         if (reply.type !== 'value') return;
         const values = reply.values.map(nameIn);

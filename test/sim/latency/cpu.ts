@@ -17,6 +17,8 @@ const COST_MS = {
   /** In addition, for a request that is served. */
   read: 0.06,
   write: 0.3,
+  /** For each key of a read of many that needs no get of its own. */
+  keyAmongMany: 0.02,
   peerFrame: 0.04,
   peerMessage: 0.03,
   commit: 0.2,
@@ -101,7 +103,9 @@ export class Cpu {
   #chargeReply(frame: Uint8Array): void {
     const decoded = decodeServerReply(frame);
     const type = decoded.type === 'reply' ? decoded.reply.type : undefined;
-    if (type === 'value') this.charge('read');
+    if (type === 'value' || type === 'part') this.charge('read');
+    if (decoded.type === 'reply' && decoded.reply.type === 'parts')
+      this.charge('keyAmongMany', decoded.reply.answers.length);
     if (type === 'applied' || type === 'operated') this.charge('write');
   }
 

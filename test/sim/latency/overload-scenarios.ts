@@ -69,6 +69,13 @@ const manyClients: Load = (traffic, testbed) =>
 const flood: Load = (traffic, testbed) =>
   traffic.callers('1200 callers', 1200, getsAndPuts(clientsOf(testbed, 3)));
 
+const batchFlood: Load = (traffic, testbed) => {
+  const clients = clientsOf(testbed, 3);
+  return traffic.callers('60 callers of 30 keys', 60, (random) =>
+    pick(random, clients).getAll(Array.from({ length: 30 }, () => anyKey(random))),
+  );
+};
+
 const putsInFlight = (traffic: Traffic, client: Client): Promise<void> =>
   traffic.callers('64 callers', 64, (random) =>
     client.put(anyKey(random), VALUE, { lastWriteWins: true }),
@@ -146,4 +153,5 @@ export const OVERLOAD_SCENARIOS: readonly Scenario[] = [
   scenario('64 puts in flight, from a new client', [onlyPuts]),
   scenario('64 puts in flight, after some sets', [putsAfterSets]),
   flushes,
+  scenario('a flood of reads of many keys', [batchFlood, lightClients]),
 ];

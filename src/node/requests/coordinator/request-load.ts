@@ -27,6 +27,8 @@ const HOT_FROM = knob('batches.hotFrom', 4, [1, 2]);
 export class RequestLoad {
   /** So many rounds wait for the stage `apply`, and have no get that would count for them. */
   roundsWithoutRead = 0;
+  /** The unanswered reads of many keys count as so many requests (A30). */
+  weightOfMany = 0;
   readonly #parts: RequestLoadParts;
   readonly #throttle: Throttle;
   readonly #reads = new Crowds();
@@ -47,7 +49,8 @@ export class RequestLoad {
     const { nursery, ports } = this.#parts;
     // Once the node has stopped nobody is left to answer.
     if (nursery.alive === 0) return 0;
-    return ports.putReplies.size + ports.getReplies.size + this.roundsWithoutRead;
+    const coordinated = ports.putReplies.size + ports.getReplies.size;
+    return coordinated + this.roundsWithoutRead + this.weightOfMany;
   }
 
   /** How many requests may wait now. */

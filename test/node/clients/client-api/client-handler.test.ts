@@ -98,21 +98,16 @@ handlers('a client that reads from the replicas itself gets nothing that has exp
 handlers('many requests are done when the last is answered, whichever it is', () => {
   const waiting: ((answer: object) => void)[] = [];
   const handler = clientHandler({
-    ...{ state: () => 'serving', clocks: { nowMs: () => 0 } },
-    store: { segments: { sourceOf: () => undefined } },
-    router: {
-      readingModeOf: () => 'causal',
-      get: (_, __, reply) => waiting.push(reply),
-    },
-    replica: { contexts: { ofRecord: () => new Uint8Array([1]) } },
+    state: () => 'serving',
+    router: { put: (_, __, reply) => waiting.push(reply) },
   });
   const heard: (string | number)[] = [];
   handler.handle(
-    { type: 'get-many', requests: [GET, GET, GET] },
+    { type: 'put-many', requests: Array(3).fill({ type: 'put', key: GET.key }) },
     (reply) => heard.push(reply.type === 'part' ? reply.index : reply.type),
     DEADLINE,
   );
-  for (const place of [2, 0, 1]) waiting[place]!({ type: 'value', record: mortal });
+  for (const place of [2, 0, 1]) waiting[place]!({ type: 'applied' });
   assert.deepEqual(heard, [2, 0, 1, 'done']);
 });
 
