@@ -253,8 +253,8 @@ const READS: readonly SeedMutant[] = [
     changes: [
       [
         STORE,
-        'encoded(key) { const change = this.#memtable.record(key);',
-        'encoded(key) { const change = undefined; this.#rows.clear();',
+        'lentRow(key) { const change = this.#memtable.record(key);',
+        'lentRow(key) { const change = undefined; this.#rows.clear();',
       ],
     ],
     invariant: 'own writes are read',

@@ -73,6 +73,19 @@ const members = (db, key) => ({
     assert.deepEqual((await reader.setOf(key).read()).toSorted(), upTo(steps)),
 });
 
+const manyKeys = (db, name) => {
+  const check = async (reader, steps) => {
+    const reads = await reader.getAll(upTo(steps).map((each) => `${name}:${each}`));
+    assert.deepEqual(
+      reads.map((read) => read.text()),
+      upTo(steps),
+    );
+  };
+  const step = (count) =>
+    db.set(`${name}:${padded(count)}`, padded(count)).then(() => check(db, count));
+  return { step, check };
+};
+
 /** A compare-and-set under a lease. */
 const lockedValue = (db, key) => {
   let lastToken = 0;
@@ -94,6 +107,7 @@ const lockedValue = (db, key) => {
 export const clientWorkloads = (db, name) => [
   rows(db, `${name}:rows`),
   members(db, `${name}:set`),
+  manyKeys(db, `${name}:many`),
   lockedValue(db, `${STRONG}${name}:value`),
   counterOf(name, () => db.increment(name, 1)),
   counterOf(STRONG + name, () => unlessForgotten(db.increment(STRONG + name, 1))),
