@@ -14,7 +14,7 @@ import { figure, markdownTable } from '../support/markdown.ts';
 import { median } from '../support/numbers.ts';
 import { cpuSoFar, loadAverage, reportFailure } from '../support/processes.ts';
 import { Worker } from '../support/worker.ts';
-import type { Page, Question } from './application.ts';
+import type { Page, Question, Way } from './application.ts';
 
 const flags = new Command('npm run bench -- many')
   .option('--nodes <count>', 'of the cluster', positiveInteger, 3)
@@ -26,7 +26,7 @@ const flags = new Command('npm run bench -- many')
     60_000,
   )
   .option('--ms <count>', 'of each flood', positiveInteger, 2000)
-  .option('--warm-up <rounds>', 'of each case, which are not counted', positiveInteger, 2)
+  .option('--warm-up <ms>', 'of each way to read', positiveInteger, 10_000)
   .option('--only <text>', 'the cases with this in their names')
   .option('--against <dir>', 'also measure this built checkout, with its own client')
   .parse()
@@ -99,12 +99,16 @@ try {
   const builds = [await start(fileURLToPath(new URL('../../..', import.meta.url)), sizes)];
   if (flags.against !== undefined) builds.push(await start(resolve(flags.against), sizes));
   const rows: string[][] = [];
+  const warm = new Set<Way>();
   for (const { name, page, play } of cases) {
     const rounds: number[][] = [];
-    for (let round = -flags.warmUp; round < flags.rounds; round++) {
+    const ms = warm.has(page.way) ? flags.ms : flags.warmUp;
+    warm.add(page.way);
+    await Promise.all(builds.map(({ app }) => app.ask({ type: 'flood', page, ms })));
+    for (let round = 0; round < flags.rounds; round++) {
       const figures: number[] = [];
       for (const build of builds) figures.push(await play(build, page));
-      if (round >= 0) rounds.push(figures);
+      rounds.push(figures);
     }
     const medians = builds.map((_, at) => figure(median(rounds.map((it) => it[at]!))));
     const ratios = builds.length > 1 ? [median(rounds.map(([a, b]) => a! / b!)).toFixed(2)] : [];
