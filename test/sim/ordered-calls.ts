@@ -100,7 +100,8 @@ export const startRaces = (
   const members = membersOf(world);
   const clients = [0, 1, 2].map((at) => cluster.connect(members[at % members.length]));
   const calls = [];
-  let [written, isStopped] = [0, false];
+  const stopping = new AbortController();
+  let written = 0;
   const call = async (db, key, name, delayMs) => {
     await cluster.sleep(delayMs);
     const startedMs = world.clock.nowMs;
@@ -112,7 +113,7 @@ export const startRaces = (
   };
   const racing = (async () => {
     await Promise.all(clients.map((db) => db.get('connected')));
-    for (; !isStopped; await cluster.sleep(everyMs)) {
+    for (; !stopping.signal.aborted; await cluster.sleep(everyMs)) {
       const at = random.integer(keys);
       const names = kinds[at % kinds.length];
       for (const db of clients)
@@ -120,7 +121,7 @@ export const startRaces = (
     }
   })();
   const stop = async () => {
-    isStopped = true;
+    stopping.abort();
     await racing;
     const ended = await Promise.all(calls);
     await Promise.all(clients.map((db) => db.close()));
