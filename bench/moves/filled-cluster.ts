@@ -19,7 +19,7 @@ export type Setup = Patience & {
   readonly valueBytes: number;
   /** Another checkout to run instead of this one. */
   readonly checkout?: string | undefined;
-  readonly nodeOptions?: Pick<NodeOptions, 'redisPorts' | 'hasSentinel'>;
+  readonly nodeOptions?: Pick<NodeOptions, 'redisPorts' | 'hasSentinel' | 'flags'>;
 };
 
 export type Move = {

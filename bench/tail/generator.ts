@@ -1,5 +1,5 @@
 /** The process of the clients. They all start at one server. */
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { IOptions } from 'etcd3';
 import { sentinelClientOf } from '../cluster/sentinel.ts';
@@ -44,13 +44,22 @@ const coterieRequests = (
 ): readonly Request[] => {
   const native = new CoterieClient(addresses);
   const [plain, counting] = [sentinelClientOf(sentinels), sentinelClientOf(sentinels)];
+  const claimed: string[] = [];
+  const claim = async (key: string): Promise<void> => {
+    await native.db.put(key, value, { ifAbsent: true });
+    claimed.push(key);
+  };
   return [
     requestOf('native', 'put', (key) => native.overwrite(key, value)),
+    requestOf('strong', 'get', (key) => native.db.get(key)),
     requestOf('Redis+INCR', 'GET', (key) => counting.getBuffer(key)),
+    requestOf('ordered', 'ifAbsent', (key) => claim(`${key}:${randomUUID()}`)),
     requestOf('Redis', 'SET', (key) => plain.set(key, value)),
     requestOf('Redis+INCR', 'INCR', (key) => counting.incr(`${key}:count`)),
+    requestOf('strong', 'put', (key) => native.db.put(key, value)),
     requestOf('native', 'get', (key) => native.db.get(key)),
     requestOf('Redis+INCR', 'SET', (key) => counting.set(key, value)),
+    requestOf('ordered', 'delete', (key) => native.db.delete(claimed.shift() ?? key)),
     requestOf('typed', 'set', (key) => native.db.set(key, value)),
     requestOf('Redis', 'GET', (key) => plain.getBuffer(key)),
   ];

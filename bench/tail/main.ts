@@ -39,7 +39,7 @@ const { json, html, against, ...plan } = wakefulCommand('npm run bench -- tail')
       'byCommand',
     ]),
   )
-  .option('--rate <per second>', 'requests of all clients together', positiveNumber, 240)
+  .option('--rate <per second>', 'requests of all clients together', positiveNumber, 360)
   .option('--keys <count>', 'stored keys, which the moves carry', positiveInteger, 40_000)
   .option('--value-bytes <count>', 'size of a value', positiveInteger, 1024)
   .option(

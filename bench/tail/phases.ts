@@ -246,7 +246,8 @@ const runParts = async (cluster: FilledCluster, plan: Plan): Promise<Run> => {
 };
 
 export const runCoterie = async (plan: Plan): Promise<Run> => {
-  const nodeOptions = { redisPorts: await freePorts(3), hasSentinel: true };
+  const flags = ['--strong', 'strong:'];
+  const nodeOptions = { redisPorts: await freePorts(3), hasSentinel: true, flags };
   const setup = {
     ...plan,
     nodeOptions,

@@ -57,12 +57,12 @@ test('a request counts in the first phase that it overlaps, and none is left out
 });
 
 test('all clients are measured through a freeze of another node, and of their own', async () => {
-  const plan = { only: ['freeze'], keys: 100, valueBytes: 10, rate: 70, seconds: 0.4, warm: 0.1 };
+  const plan = { only: ['freeze'], keys: 100, valueBytes: 10, rate: 90, seconds: 0.4, warm: 0.1 };
   const run = await runCoterie(plan);
   const rowsIn = (name) => rowsOf(run).filter(({ phase }) => phase === name);
   for (const name of ['freeze', 'own freeze']) {
     const clients = rowsIn(name).map(({ client }) => client);
-    assert.equal(clients.join(), 'native,Redis,Redis+INCR,typed');
+    assert.equal(clients.join(), 'native,ordered,Redis,Redis+INCR,strong,typed');
   }
   const { toMs, fromMs } = run.phases.find(({ name }) => name === 'own freeze');
   const duringFreeze = run.samples.filter(
