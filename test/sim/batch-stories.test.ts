@@ -108,8 +108,10 @@ stories('only puts with equal options share, and never conditional puts or retri
     assert.ok(mixed(change).every(({ type }) => type === 'applied'));
     assert.equal(senders('write') - ALONE, expected, JSON.stringify(change));
   }
-  assert.equal(codeOf(mixed({ onlyIf: 'absent' }).at(-1)!), 'CONDITION_NOT_MET');
-  assert.equal(senders('read'), 3);
+  const conditional = mixed({ onlyIf: 'absent' }).slice(-3);
+  assert.deepEqual(new Set(conditional.map(codeOf)), new Set(['CONDITION_NOT_MET']));
+  // They share only the read that shows that their condition fails already.
+  assert.deepEqual([senders('read'), senders('write')], [1, ALONE + 1]);
 });
 
 stories('a batch that is stuck ends by its deadline, and holds up no other', () => {
