@@ -162,7 +162,7 @@ sessions('a touch beats neither a set nor a destroy by a clock that is behind', 
   assert.ok(siblings > 0, 'some touches were concurrent');
 });
 
-sessions('a touch undoes db.delete only if the clock of the deleter is behind', async () => {
+sessions('a touch never undoes db.delete, whatever the clock of the deleter says', async () => {
   for (const skewMs of [0, 2000, -2000]) {
     await simulated(async (cluster) => {
       const [server, deleter] = [serverOf(cluster, 0, 0, ALWAYS), serverOf(cluster, 1, skewMs)];
@@ -175,7 +175,7 @@ sessions('a touch undoes db.delete only if the clock of the deleter is behind', 
         ]);
         if ((await server.get()) !== null) undone += 1;
       }
-      assert.equal(undone > 0, skewMs < 0, `${undone} undone with a skew of ${skewMs} ms`);
+      assert.equal(undone, 0, `with a skew of ${skewMs} ms`);
     });
   }
 });

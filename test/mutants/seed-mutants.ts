@@ -202,7 +202,7 @@ const WRITES: readonly SeedMutant[] = [
   },
   {
     name: 'a condition never checked (A12)',
-    changes: [['src/node/requests/replica/mint-refusals', '!isInTheWay', 'true']],
+    changes: [['src/node/requests/replica/mint-refusals', 'onlyIf === undefined', 'true']],
     invariant: 'conditions hold',
     options: CALM,
     needs: withConditions,
