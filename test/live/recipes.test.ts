@@ -90,6 +90,24 @@ const PROMISES = {
     await users[3].remove(id, 'a');
     assert.equal((await users[2].cartOf(id)).a, undefined);
   },
+  Stock: async (users, id) => {
+    const stock = users[0].db.counterOf(`stock:${id}`);
+    await stock.set(20);
+    const rush = await each([...users, ...users, ...users, ...users], ({ take }) => take(id, 1));
+    assert.deepEqual([rush.filter(Boolean).length, await stock.read()], [20, 0]);
+    await stock.increment(10);
+    const taken = await each(users, async ({ take }, _, at) => (await take(id, at + 1)) * (at + 1));
+    const sold = taken.reduce((sum, count) => sum + count);
+    assert.ok(sold <= 10, `${sold} of 10 were sold`);
+    assert.equal(await stock.read(), 10 - sold);
+  },
+  'An idempotency key': async (users, id) => {
+    let charges = 0;
+    const pay = () => each(users, ({ payOnce }) => payOnce(id, async () => ++charges));
+    await pay();
+    for (const payment of await pay()) assert.deepEqual(payment, { state: 'paid', receipt: 1 });
+    assert.equal(charges, 1);
+  },
   'A read-through cache': async (users, id) => {
     const options = { timeoutMs: 30_000 };
     const stampede = (read) => Promise.all(Array.from({ length: 20 }, () => read(id)));
@@ -115,7 +133,8 @@ const PROMISES = {
 
 let cluster;
 recipes.before(async () => {
-  cluster = await LiveCluster.start(3, ['--partitions', '8', '--strong', 'name:,lock:']);
+  const strong = ['--strong', 'name:,lock:,stock:,payment:'];
+  cluster = await LiveCluster.start(3, ['--partitions', '8', ...strong]);
   linkCoterie(cluster.dir);
 });
 recipes.after(() => cluster?.end());
