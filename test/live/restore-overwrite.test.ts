@@ -170,7 +170,7 @@ overwrites('an older sibling comes back, and last-write-wins shows it at no mome
   }
   const selection = new Selection({ prefix: ['raced:'] });
   const source = new RestoreSource(folder, await manifestOf(folder), selection);
-  await overwriteThrough(observed, source, { yes: true, json: true, timeout: 30_000 });
+  await overwriteThrough(observed, undefined, source, { yes: true, json: true, timeout: 30_000 });
   assert.deepEqual([...shown], ['raced:two is newer']);
   for (const key of HIDDEN) assert.deepEqual((await db.get(key)).texts(), ['older'], key);
   assert.deepEqual((await db.get('raced:two')).texts().toSorted(), ['newer', 'older']);
