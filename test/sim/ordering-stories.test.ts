@@ -209,6 +209,35 @@ stories('a delete with less than the usual R needs no more owners than its own R
   assert.deepEqual((await cluster.run(db.get('k', { r: 2 }))).values, []);
 });
 
+// The kill comes at some moment of the delete's read or write.
+for (const afterMs of [1, 3, 5]) {
+  stories(`a delete waits for a second owner that is killed after ${afterMs} ms`, () =>
+    besideOrderer(async ({ cluster, clients: [db], orderer }) => {
+      const { world } = cluster;
+      world.crash(othersOf(cluster, 'k')[1], 'kill');
+      await cluster.sleep(3000);
+      const restart = async () => {
+        await cluster.sleep(afterMs);
+        world.crash(orderer, 'kill');
+        await cluster.sleep(500);
+        world.start(orderer);
+      };
+      await Promise.all([db.delete('k'), restart()]);
+      assert.deepEqual((await db.get('k')).values, []);
+    }),
+  );
+}
+
+stories('a delete that misses its quorum until its timeout tells who has it', () =>
+  besideOrderer(async ({ cluster, orderer }) => {
+    const db = clientAt(cluster, orderer);
+    othersOf(cluster, 'k')[1].clock.pause(1000);
+    const error = await db.delete('k', { w: 3, timeoutMs: 500 }).catch((thrown) => thrown);
+    assert.deepEqual([error.code, error.outcome], ['QUORUM_NOT_MET', 'unknown']);
+    assert.equal(error.details.acks.length, 2);
+  }),
+);
+
 stories('a delete succeeds although replicas take over a second to answer', () =>
   besideOrderer(async ({ cluster, clients: [db] }) => {
     cluster.world.network.faults.delayMs = [550, 551];

@@ -87,7 +87,8 @@ export class Updater {
     const { key, options } = turn;
     const { clock } = this.#executor;
     const nowMs = clock.monotonicMs();
-    let checksUntilMs = nowMs + (options.deadlineMs - nowMs) * CHECKED_SHARE;
+    const checkedMs = (options.deadlineMs - nowMs) * CHECKED_SHARE;
+    let checksUntilMs = nowMs + checkedMs;
     let mayBeApplied = false;
     let typedConflicts = 0;
     const once = async (): Promise<Applied> => {
@@ -107,8 +108,13 @@ export class Updater {
           return await this.#writer.write(key, 'tombstone', terms);
         } catch (error) {
           if (!isTentative || !(isUnmet(error) || lacksQuorum(error))) throw error;
-          // The node's read for the condition may need more owners, or less time, than ours did.
-          if (lacksQuorum(error)) checksUntilMs = -Infinity;
+          if (lacksQuorum(error)) {
+            // A write that has used up the time says more than a hasty second one would.
+            const isLate = clock.monotonicMs() > options.deadlineMs - checkedMs;
+            if (isLate && error.outcome === 'unknown') throw error;
+            // The node's read for the condition may need more owners, or less time, than ours did.
+            checksUntilMs = -Infinity;
+          }
           mayBeApplied ||= error.outcome === 'unknown';
           if (error.details['typed'] === true) typedConflicts += 1;
         }
@@ -279,8 +285,9 @@ const conditionOn = (
   return read.state === 'found' ? { ifContext: true } : { ifAbsent: true };
 };
 
-const lacksQuorum = (error: unknown): error is CoterieError & { readonly outcome: 'refused' } =>
-  error instanceof CoterieError && error.code === 'QUORUM_NOT_MET' && error.outcome === 'refused';
+/** After a try with an unknown outcome, a refusal is reported as unknown too. */
+const lacksQuorum = (error: unknown): error is CoterieError & { readonly code: 'QUORUM_NOT_MET' } =>
+  error instanceof CoterieError && error.code === 'QUORUM_NOT_MET';
 
 /** A key whose only copy is damaged cannot be read, and its delete needs no context. */
 const unlessDamaged = (error: unknown): undefined => {
