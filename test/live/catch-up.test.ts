@@ -1,5 +1,6 @@
 /** `coterie status --wait` after real nodes have missed writes beyond their hints (RULES C11). */
 import * as assert from 'node:assert/strict';
+import { eventually } from '../eventually.ts';
 import { connect } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
@@ -32,7 +33,10 @@ catchUp('a node that missed more than its hints holds everything when it is safe
   try {
     await cluster.kill('n3');
     await inBatches(cluster.urlOf('n1'), (db, key) => db.put(key, key));
-    assert.match((await cli(['status'], cluster.urlOf('n1'))).stdout, /note: n3 is behind/);
+    // A put keeps or refuses its hint only after it has answered.
+    await eventually('the note that n3 is behind', async () =>
+      (await cli(['status'], cluster.urlOf('n1'))).stdout.includes('note: n3 is behind'),
+    );
     await cluster.startNode('n3');
     await assertHoldsAllWhenSafe(cluster, 'n3');
   } finally {
