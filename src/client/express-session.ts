@@ -12,10 +12,10 @@
 import { CoterieError } from '../core/base/errors.ts';
 import { isDate } from '../core/base/realms.ts';
 import type { Client } from './api/client.ts';
-import { INTERNALS } from './api/internals.ts';
 import type { Values } from './calls/values.ts';
 import { Newest } from './datatypes/newest.ts';
-import { orderedWritesOf, READ_NEWEST } from './ordered-writes.ts';
+import { READ_NEWEST, asNewest } from './newest-writes.ts';
+import { orderedWritesOf } from './ordered-writes.ts';
 import {
   hasGeneration,
   isUnchanged,
@@ -164,7 +164,7 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
         loaded?.sid === sid
           ? (read: Values) => isLoggedOut(loaded, read, ttlMs, this.#client.nowMs())
           : undefined;
-      const write = { type: 'put', valueAt, ttlMs, isExact: leadMs > 0, isObsolete } as const;
+      const write = asNewest({ type: 'put', valueAt, ttlMs, isExact: leadMs > 0, isObsolete });
       settled(
         this.#write(sid, (key) => orderedWritesOf(this.#client).write(key, write)),
         done,
@@ -231,7 +231,7 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
     }
 
     #delete(sid: string): Promise<unknown> {
-      const write = { type: 'delete', leadMs: logoutLeadMs, aheadMs: LOGOUT_AHEAD_MS } as const;
+      const write = asNewest({ type: 'delete', leadMs: logoutLeadMs, aheadMs: LOGOUT_AHEAD_MS });
       return this.#write(sid, (key) => orderedWritesOf(this.#client).write(key, write));
     }
 
@@ -247,7 +247,7 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
       if (!isTouch) this.#sent.add(session);
       const touched = isTouch ? (await this.#readToTouch(sid, session))?.read : undefined;
       if (isTouch && touched === undefined) return;
-      const write = replacing(client[INTERNALS], { ...next, touched });
+      const write = replacing({ ...next, touched });
       if (await this.#write(sid, (key) => orderedWritesOf(client).write(key, write))) return;
       const error = new Error('the session has ended, or another request has regenerated it');
       throw Object.assign(error, { code: 'ENOENT' });

@@ -10,7 +10,8 @@
 import { badArgument } from '../wire/fields.ts';
 import type { Client } from './api/client.ts';
 import { KeyvKeys } from './keyv-keys.ts';
-import { orderedWritesOf, READ_NEWEST } from './ordered-writes.ts';
+import { READ_NEWEST, asNewest } from './newest-writes.ts';
+import { orderedWritesOf } from './ordered-writes.ts';
 import { textKeyBatches } from './text-keys.ts';
 
 export type KeyvCoterieOptions = {
@@ -96,7 +97,7 @@ export class KeyvCoterie {
    */
   async set(key: string, value: string, ttl?: number): Promise<void> {
     const ttlMs = ttl === undefined ? undefined : Math.max(1, Math.ceil(ttl));
-    const write = { type: 'put', valueAt: () => value, ttlMs } as const;
+    const write = asNewest({ type: 'put', valueAt: () => value, ttlMs });
     await orderedWritesOf(this.#client).write(this.#keys.stored(key), write);
   }
 
@@ -151,7 +152,7 @@ export class KeyvCoterie {
   }
 
   #delete(storedKey: string): Promise<boolean> {
-    return orderedWritesOf(this.#client).write(storedKey, { type: 'delete-if-found' });
+    return orderedWritesOf(this.#client).write(storedKey, asNewest({ type: 'delete-if-found' }));
   }
 
   /** Keyv 5 swallows failed reads, so `error` listeners are told here. Keyv 6 tells its own. */

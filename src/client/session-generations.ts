@@ -17,8 +17,9 @@ import { pause } from './api/pause.ts';
 import type { Writer } from './api/writer.ts';
 import { keyOfRead } from './calls/values.ts';
 import type { Values } from './calls/values.ts';
-import { CLOCK_SKEW_MS_MAX, READ_NEWEST, lastWriteMs } from './ordered-writes.ts';
-import type { ConditionalWrite } from './ordered-writes.ts';
+import { CLOCK_SKEW_MS_MAX, READ_NEWEST, lastWriteMs } from './newest-writes.ts';
+import { isBadValue } from './ordered-writes.ts';
+import type { OrderedWrite, Turn, Waiting } from './ordered-writes.ts';
 import { codec, keptTimes, sessionIn } from './stored-session.ts';
 import type { SessionData, Stored } from './stored-session.ts';
 import { jitteredMs } from './transport/operation.ts';
@@ -160,8 +161,21 @@ const batchIdOf = (next: Replacement): string | undefined =>
     ? undefined
     : `${next.touched ? 'touch' : 'save'} ${next.expected}`;
 
-export const replacing = (internals: Internals, next: Replacement): ConditionalWrite => ({
-  type: 'conditional',
-  batchId: batchIdOf(next),
-  run: (key, timed) => replace(internals, key, next, timed),
+/** If the last write's value is refused, the one before it is sent next. */
+const sendLast = async ({ internals, key }: Turn, batch: Waiting<Replacement>[]): Promise<void> => {
+  const { write, timed } = batch.at(-1)!;
+  try {
+    const hasHeld = await replace(internals, key, write, timed);
+    for (const { resolve } of batch.splice(0)) resolve(hasHeld);
+  } catch (error) {
+    for (const { reject } of batch.splice(isBadValue(error) ? -1 : 0)) reject(error);
+  }
+};
+
+/** The write resolves to whether its condition held. */
+export const replacing = (write: Replacement): OrderedWrite<Replacement> => ({
+  write,
+  method: 'put',
+  batchId: batchIdOf(write),
+  send: sendLast,
 });

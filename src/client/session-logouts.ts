@@ -1,6 +1,6 @@
 /** How the session store keeps a request that is in flight from undoing a logout (RULES A29). */
 import type { Values } from './calls/values.ts';
-import { lastWriteMs } from './ordered-writes.ts';
+import { lastWriteMs } from './newest-writes.ts';
 
 /** A logout is dated this far ahead, so that it beats a save whose read has just missed it, ms. */
 export const LOGOUT_AHEAD_MS = 2000;

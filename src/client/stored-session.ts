@@ -2,7 +2,7 @@
 import type { Values } from './calls/values.ts';
 import { json } from './datatypes/codecs.ts';
 import type { Codec } from './datatypes/codecs.ts';
-import { CLOCK_SKEW_MS_MAX, lastWriteMs } from './ordered-writes.ts';
+import { CLOCK_SKEW_MS_MAX, lastWriteMs } from './newest-writes.ts';
 
 export type SessionData = {
   /**

@@ -1,6 +1,7 @@
 /** The writes of the Keyv and session stores that nobody awaits, on keys of every kind. */
 import * as assert from 'node:assert/strict';
-import { orderedWritesOf, READ_NEWEST } from '../../src/client/ordered-writes.ts';
+import { READ_NEWEST, asNewest } from '../../src/client/newest-writes.ts';
+import { orderedWritesOf } from '../../src/client/ordered-writes.ts';
 import { pick } from '../../src/sim/runtime/random.ts';
 import { suite } from '../suite.ts';
 import { askOverWire } from './over-wire.ts';
@@ -20,7 +21,7 @@ const KINDS = {
   strong: (db, key) => db.put(key, 'old').then(() => true),
 };
 
-const writeOf = (type, text) => ({ type, valueAt: () => text, ttlMs: undefined });
+const writeOf = (type, text) => asNewest({ type, valueAt: () => text, ttlMs: undefined });
 
 /** Makes the calls, and compares their results and the key with those of one call after another. */
 const check = async ({ db, other, key, isFound, types, pause }) => {

@@ -1,6 +1,7 @@
 /** Hedged requests between real clients and simulated nodes (RULES D8). */
 import * as assert from 'node:assert/strict';
-import { READ_NEWEST, orderedWritesOf } from '../../src/client/ordered-writes.ts';
+import { READ_NEWEST, asNewest } from '../../src/client/newest-writes.ts';
+import { orderedWritesOf } from '../../src/client/ordered-writes.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { allKnobs } from '../../src/core/base/knobs.ts';
 import { stepsOf } from '../../src/inspector/data/steps.ts';
@@ -12,7 +13,7 @@ import { Testbed } from './latency/testbed.ts';
 const stories = suite('hedged requests');
 
 const save = (client, key, text) =>
-  orderedWritesOf(client).write(key, { type: 'put', valueAt: () => text });
+  orderedWritesOf(client).write(key, asNewest({ type: 'put', valueAt: () => text }));
 
 const metric = (hosts, name, label) =>
   hosts
@@ -163,10 +164,13 @@ stories('the loser of a hedged save undoes no DEL, even after its id is forgotte
     const key = ['a', 'b', 'c', 'd', 'e', 'f'].find(
       (text) => hosts[0].node.ringView.ownersOf(keyOfText(text))[0] !== hosts[0].id,
     );
-    const saving = orderedWritesOf(client).write(key, {
-      type: 'put',
-      valueAt: () => (hosts[0].clock.pause(900), 'late'),
-    });
+    const saving = orderedWritesOf(client).write(
+      key,
+      asNewest({
+        type: 'put',
+        valueAt: () => (hosts[0].clock.pause(900), 'late'),
+      }),
+    );
     await saving;
     for (let i = 0; i < 40; i++) await save(client, key, `v${i}`);
     await redis.call(`DEL ${key}`);
@@ -198,7 +202,7 @@ stories('a near cache leaves a frozen node with its client, and sees a logout', 
     assert.equal(cache.stats().keys, 1);
     hosts[0].clock.pause(20_000);
     await client.get('warm:1');
-    await orderedWritesOf(testbed.connect(hosts[1])).write('warm:0', { type: 'delete' });
+    await orderedWritesOf(testbed.connect(hosts[1])).write('warm:0', asNewest({ type: 'delete' }));
     await testbed.sleep(1400);
     assert.deepEqual((await cache.get('warm:0')).values, []);
   });
@@ -232,7 +236,7 @@ const readsOwnWrites = async ({ testbed, world, hosts, client }) => {
       const text = n % 5 === 0 ? undefined : String(n);
       await (text
         ? save(client, key, text)
-        : orderedWritesOf(client).write(key, { type: 'delete' }));
+        : orderedWritesOf(client).write(key, asNewest({ type: 'delete' })));
       assert.equal((await client.get(key, READ_NEWEST)).text(), text);
       await testbed.sleep(20);
     }

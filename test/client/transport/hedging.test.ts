@@ -1,5 +1,6 @@
 /** Which requests a client hedges, where, and what a hedge leaves unchanged (RULES D8). */
 import * as assert from 'node:assert/strict';
+import { asNewest } from '../../../src/client/newest-writes.ts';
 import { orderedWritesOf } from '../../../src/client/ordered-writes.ts';
 import { RingTransport } from '../../../src/client/transport/ring-transport.ts';
 import { suite } from '../../suite.ts';
@@ -31,7 +32,7 @@ const warm = async (requests = 100) => {
   await first;
   /** Resolves once the save has read its key at `side`, and sent its put. */
   const save = async (side = a, text = 'v', type = 'put') => {
-    const done = orderedWritesOf(client).write('k', { type, valueAt: () => text });
+    const done = orderedWritesOf(client).write('k', asNewest({ type, valueAt: () => text }));
     await promises();
     answer(side, value('old'));
     await promises();
