@@ -150,7 +150,7 @@ const warningsOf = (
   const tooFew = tooFewPartitions(table.length, members.length, n);
   if (tooFew !== undefined && ['join', 'set-n', 'add-site'].includes(change.type)) {
     warnings.push(
-      `${tooFew}, and restore a backup into it. The number of partitions cannot be changed.`,
+      `${tooFew} Then restore a backup into it. The number of partitions cannot be changed.`,
     );
   }
   const isKnown = (node: NodeId) => before.members.some(({ id }) => id === node);

@@ -53,7 +53,10 @@ plans('a join that leaves too few partitions for each node names how many to tak
       ...{ digest: '', bytesPerPartition: undefined, isUp: () => true, usual: { r: 2, w: 2 } },
     }).warnings.join();
   };
-  assert.match(warningsFor(8), /^8 partitions are too few for 4 nodes.* --partitions 16 or more/);
+  assert.match(
+    warningsFor(8),
+    /^8 partitions are too few for 4 nodes.* --partitions 16 or more\. Then restore/,
+  );
   assert.equal(warningsFor(16), '');
 });
 
