@@ -427,7 +427,7 @@ export class Client {
   }
 
   /**
-   * Gets many keys in few messages, each key by its own coordinator. Results come as they arrive,
+   * Gets many keys in few messages, each key with its own quorum. Results come as they arrive,
    * each with the index of its key; a key that failed gives an `error`. The requests start with
    * this call, not with the iteration.
    */
