@@ -481,6 +481,17 @@ data('an unsaved edit is dropped only after a question', async () => {
   await panel('value').waitFor({ state: 'detached' });
 });
 
+data('a delete does not promise to keep a newer value', async () => {
+  await db.set('overtaken', 'old');
+  await visit('open', { key: 'overtaken' });
+  await button('delete').click();
+  await db.set('overtaken', 'newer');
+  await says('value', 'The key has changed');
+  assert.match(await panel('value').innerText(), /newer value may be deleted too/);
+  await button('yes, delete').click();
+  await says('value', 'Deleted or expired');
+});
+
 data("a key shows its last sibling's TTL, and a kept sibling keeps its own", async () => {
   await db.put('mixed', 'permanent');
   await db.put('mixed', 'brief', { ttlMs: 36_000_000 });

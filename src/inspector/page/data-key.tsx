@@ -121,7 +121,9 @@ export const OpenKey = (props: {
             The key has changed since you started editing.{' '}
             {strongVersion
               ? 'A strong key rejects such a write. Cancel, and edit the new value.'
-              : 'The newer value will be kept too.'}
+              : draft.type === 'delete'
+                ? 'The newer value may be deleted too.'
+                : 'The newer value will be kept too.'}
           </p>
         )}
         {draft?.type === 'edit' ? (
