@@ -492,6 +492,19 @@ data('a delete does not promise to keep a newer value', async () => {
   await says('value', 'Deleted or expired');
 });
 
+data('an edit or rename is refused if the entry has changed meanwhile', async () => {
+  const map = db.mapOf('raced');
+  await map.set('name', 'old');
+  await visit('open', { key: 'raced' });
+  await button('edit').click();
+  await map.set('name', 'newer');
+  await enter('field', 'renamed');
+  await says('value', 'the entry has changed');
+  assert.deepEqual([await map.get('name'), await map.get('renamed')], ['newer', undefined]);
+  await button('dismiss').click();
+  await button('cancel').click();
+});
+
 data("a key shows its last sibling's TTL, and a kept sibling keeps its own", async () => {
   await db.put('mixed', 'permanent');
   await db.put('mixed', 'brief', { ttlMs: 36_000_000 });

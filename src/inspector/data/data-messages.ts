@@ -43,6 +43,9 @@ export type DataQuery =
       readonly sought?: string | undefined;
     } & KeyName);
 
+/** A field or member, and the value or score that it had when its edit began. Both in base64. */
+export type EditedEntry = { readonly name: string; readonly value: string };
+
 /** A change of a collection. All bytes are in base64. */
 export type EntryChange = {
   readonly action: 'add' | 'prepend' | 'remove';
@@ -50,8 +53,8 @@ export type EntryChange = {
   readonly bytes: readonly string[];
   /** Where the element stood, which tells equal ones in a list apart. */
   readonly index?: number;
-  /** The field or member that `add` replaces, also under another name. */
-  readonly edited?: string | undefined;
+  /** The entry that `add` replaces, also under another name, unless its value has changed. */
+  readonly edited?: EditedEntry | undefined;
   /** Without it, `add` leaves any other existing field or score alone, and answers `exists`. */
   readonly overwrites?: boolean;
 };

@@ -1,7 +1,7 @@
 /** The form that adds an entry to a collection, or edits one. */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { CollectionType } from '../../core/datatypes/content.ts';
-import type { Entry, EntryChange, WriteOutcome } from '../data/data-messages.ts';
+import type { EditedEntry, Entry, EntryChange, WriteOutcome } from '../data/data-messages.ts';
 import { bytesOfCell, typedCellOf } from '../data/entry-text.ts';
 import type { Encoding, TypedCell } from '../data/entry-text.ts';
 import { base64Of, bytesOfBase64 } from '../data/value-text.ts';
@@ -20,8 +20,7 @@ type Cell = TypedCell & { readonly fixedBytes?: string };
 
 export type EntryDraft = {
   readonly cells: readonly Cell[];
-  /** The field or member that is being edited, in base64. */
-  readonly edited?: string;
+  readonly edited?: EditedEntry;
   /** The cell whose text is selected when the draft appears. */
   readonly selected?: number | undefined;
   readonly isChanged?: boolean;
@@ -32,12 +31,12 @@ export const encodingOf = (type: CollectionType, column: number): Encoding =>
 
 /** Undefined if the page could not encode the entry's value again. */
 export const draftOf = (type: CollectionType, { cells, bytes }: Entry): EntryDraft | undefined => {
-  const [edited] = bytes;
   const [name, value] = bytes.map((cell, at) =>
     cell === null ? undefined : typedCellOf(bytesOfBase64(cell), encodingOf(type, at)),
   );
-  if (typeof edited !== 'string' || value === undefined) return undefined;
-  const first = name ?? { text: cells[0]!, encoding: 'text', fixedBytes: edited };
+  if (bytes[0] === null || value === undefined) return undefined;
+  const edited = { name: bytes[0]!, value: bytes[1]! };
+  const first = name ?? { text: cells[0]!, encoding: 'text', fixedBytes: edited.name };
   return { cells: [first, value], edited, selected: 1 };
 };
 

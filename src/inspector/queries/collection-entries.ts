@@ -138,6 +138,16 @@ export const changeEntry = async (client: Client, write: EntryWrite): Promise<un
   );
 };
 
+const checkUnchanged = (now: Result, shown: Uint8Array): void => {
+  // The write would bring back the entry, and an expired key without its TTL.
+  if (!isBytes(now)) {
+    throw new Error('the entry has expired or was removed. To add it again, cancel the edit first');
+  }
+  if (!sameBytes(now, shown)) {
+    throw new Error('the entry has changed since you started editing. Cancel, and edit it again');
+  }
+};
+
 /** Sets a field's value or a member's score. A renamed entry loses its old name in the same operation. */
 const setEntry = async (
   client: Client,
@@ -147,15 +157,13 @@ const setEntry = async (
 ): Promise<WriteOutcome> => {
   const key = keyNamed(write);
   const value = decoded(write.bytes[1], 'the value');
-  const edited = write.edited === undefined ? undefined : decoded(write.edited, 'the edited entry');
-  const has = async (each: Uint8Array): Promise<boolean> =>
-    (await command(client, key, [LOOKUPS[type], each])) !== null;
-  // The write would bring back the entry, and an expired key without its TTL.
-  if (edited !== undefined && !(await has(edited))) {
-    throw new Error('the entry has expired or was removed. To add it again, cancel the edit first');
+  const edited = write.edited && decoded(write.edited.name, 'the edited entry');
+  const lookUp = (each: Uint8Array): Promise<Result> => command(client, key, [LOOKUPS[type], each]);
+  if (edited !== undefined) {
+    checkUnchanged(await lookUp(edited), decoded(write.edited?.value, 'the edited value'));
   }
   const isNewName = edited === undefined || !sameBytes(edited, name);
-  if (isNewName && write.overwrites !== true && (await has(name))) return 'exists';
+  if (isNewName && write.overwrites !== true && (await lookUp(name)) !== null) return 'exists';
   const { add, remove } = COLLECTIONS[type];
   const commands: CommandInput[] = [type === 'map' ? [add, name, value] : [add, value, name]];
   if (isNewName && edited !== undefined) commands.push([remove, edited]);
