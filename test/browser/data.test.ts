@@ -505,6 +505,17 @@ data('an edit or rename is refused if the entry has changed meanwhile', async ()
   await button('cancel').click();
 });
 
+data('a typed entry stays while its collection is empty', async () => {
+  await db.listOf('queue').push('job');
+  await visit('open', { key: 'queue' });
+  await box('element').fill('typed');
+  await db.operate('queue', [['lpop']]);
+  await says('value', 'Deleted or expired');
+  assert.equal(await box('element').inputValue(), 'typed');
+  await button('append').click();
+  await entry('typed').waitFor();
+});
+
 data("a key shows its last sibling's TTL, and a kept sibling keeps its own", async () => {
   await db.put('mixed', 'permanent');
   await db.put('mixed', 'brief', { ttlMs: 36_000_000 });

@@ -4,7 +4,8 @@ import { useMemo, useRef, useState } from 'preact/hooks';
 import { bytesText } from '../../core/base/bytes-text.ts';
 import { showKey } from '../../core/base/ids.ts';
 import { hexOfKey } from '../../core/base/key-text.ts';
-import type { DataWrite, KeyName, KeyResult } from '../data/data-messages.ts';
+import type { CollectionType } from '../../core/datatypes/content.ts';
+import type { DataWrite, EntryPage, KeyName, KeyResult } from '../data/data-messages.ts';
 import { keyOfName } from '../data/key-name.ts';
 import {
   FORMATS,
@@ -25,6 +26,8 @@ import { welcome } from './store.ts';
 
 /** Until one is chosen, each value is shown in the format that suits it. */
 const format = signal<Format | undefined>(undefined);
+
+const NO_ENTRIES: EntryPage = { entries: [], first: 0 };
 
 /** A change that is being prepared. It replaces only what `context` had seen when it began. */
 type Draft = { readonly context: string } & (
@@ -48,8 +51,13 @@ export const OpenKey = (props: {
   const body = useRef<HTMLDivElement>(null);
   const { mayFault: mayWrite = false, valuesShown = false } = welcome.value ?? {};
   const { sizes = [], values, strongVersion, context = '' } = result ?? {};
-  const { summary, collection, page, ttlMs } = result ?? {};
+  const { summary, collection, ttlMs } = result ?? {};
   const isFound = result?.state === 'found';
+  // A collection ends with its last entry. Its form stays, with what has been typed into it.
+  const listed = useRef<CollectionType | undefined>(undefined);
+  if (isFound) listed.current = result.page && collection;
+  const listedType = listed.current;
+  const page = result?.page ?? (listedType && NO_ENTRIES);
   const isTyped = collection !== undefined || summary === 'counter';
   const begin = (next: Draft | undefined): void => {
     setDraft(next);
@@ -165,8 +173,8 @@ export const OpenKey = (props: {
         {page && (
           <>
             <Entries
-              key={collection}
-              type={collection}
+              key={listedType}
+              type={listedType}
               page={page}
               start={start}
               seek={(bytes) => {
@@ -174,8 +182,9 @@ export const OpenKey = (props: {
                 setStarts([]);
               }}
               change={
-                mayWrite && collection
-                  ? (change) => askData({ type: 'entry', collection, ...name, ...change })
+                mayWrite && listedType
+                  ? (change) =>
+                      askData({ type: 'entry', collection: listedType, ...name, ...change })
                   : undefined
               }
             />
