@@ -516,6 +516,27 @@ data('a typed entry stays while its collection is empty', async () => {
   await entry('typed').waitFor();
 });
 
+data('a value cannot be typed on while it is being saved', async () => {
+  const slowDown = (delayMs) =>
+    Promise.all(
+      [nodes.open, nodes.blind].map((node) =>
+        node.client().admin('fault.apply', { fault: { type: 'slow-disk', delayMs } }),
+      ),
+    );
+  await db.put('slow', 'a');
+  await visit('open', { key: 'slow' });
+  await button('edit').click();
+  await slowDown(1000);
+  await page.keyboard.press('Control+Enter');
+  await page.keyboard.type('b');
+  await says('value', 'saving…');
+  assert.ok(await button('cancel').isDisabled());
+  const shown = await box('new value').inputValue();
+  await slowDown(0);
+  await editorGone();
+  assert.deepEqual(await stored('slow'), [shown]);
+});
+
 data("a key shows its last sibling's TTL, and a kept sibling keeps its own", async () => {
   await db.put('mixed', 'permanent');
   await db.put('mixed', 'brief', { ttlMs: 36_000_000 });

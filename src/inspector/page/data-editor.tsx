@@ -20,6 +20,8 @@ export const Editor = (props: {
   readonly bytes: Uint8Array;
   readonly preferred: Format;
   readonly save: (base64: string) => void;
+  /** The editor closes after the save, so nothing may be typed until then. */
+  readonly isSaving: boolean;
   /** Shows what is wrong, or with undefined that nothing is. */
   readonly refuse: (reason: string | undefined) => void;
   readonly cancel: () => void;
@@ -61,6 +63,7 @@ export const Editor = (props: {
         aria-label="new value"
         rows={6}
         spellcheck={false}
+        readOnly={props.isSaving}
         value={text}
         onInput={(event) => {
           setTyped({ format, text: event.currentTarget.value });
@@ -73,7 +76,9 @@ export const Editor = (props: {
       <button class="primary" title="Ctrl+Enter" onClick={() => attempt(save)}>
         save
       </button>
-      <button onClick={props.cancel}>cancel</button>
+      <button disabled={props.isSaving} onClick={props.cancel}>
+        cancel
+      </button>
       <Segments
         all={FORMATS}
         label="edit as"

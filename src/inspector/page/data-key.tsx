@@ -47,7 +47,7 @@ export const OpenKey = (props: {
   const { version = '', result, trouble, atMs = 0, isStale } = live;
   const [draft, setDraft] = useState<Draft | undefined>(undefined);
   const [refusal, setRefusal] = useState<string | undefined>(undefined);
-  const isWriting = useRef(false);
+  const [isWriting, setIsWriting] = useState(false);
   const body = useRef<HTMLDivElement>(null);
   const { mayFault: mayWrite = false, valuesShown = false } = welcome.value ?? {};
   const { sizes = [], values, strongVersion, context = '' } = result ?? {};
@@ -68,8 +68,8 @@ export const OpenKey = (props: {
   const edit = (bytes: Uint8Array): void =>
     begin({ type: 'edit', bytes, context, hadExpiry: isFound && ttlMs !== undefined });
   const write = async (request: DataWrite): Promise<void> => {
-    if (isWriting.current) return;
-    isWriting.current = true;
+    if (isWriting) return;
+    setIsWriting(true);
     try {
       await askData(request);
       begin(undefined);
@@ -77,10 +77,10 @@ export const OpenKey = (props: {
     } catch (error) {
       setRefusal((error as Error).message);
     } finally {
-      isWriting.current = false;
+      setIsWriting(false);
     }
   };
-  const isIdle = mayWrite && result !== undefined && draft === undefined;
+  const isIdle = mayWrite && result !== undefined && draft === undefined && !isWriting;
   return (
     <Panel
       name="value"
@@ -147,6 +147,7 @@ export const OpenKey = (props: {
                 hadExpiry: draft.hadExpiry,
               })
             }
+            isSaving={isWriting}
             refuse={setRefusal}
             cancel={() => begin(undefined)}
           />
@@ -166,10 +167,12 @@ export const OpenKey = (props: {
             >
               yes, delete
             </button>
-            <button onClick={() => begin(undefined)}>cancel</button>
+            <button disabled={isWriting} onClick={() => begin(undefined)}>
+              cancel
+            </button>
           </p>
         ) : null}
-        <Trouble text={refusal} />
+        {isWriting ? <p class="muted pad">saving…</p> : <Trouble text={refusal} />}
         {page && (
           <>
             <Entries
