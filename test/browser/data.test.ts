@@ -537,6 +537,23 @@ data('a value cannot be typed on while it is being saved', async () => {
   assert.deepEqual(await stored('slow'), [shown]);
 });
 
+data('a CBOR entry refuses a number that it would round', async () => {
+  const map = db.mapOf('counts', { codec: cbor() });
+  await map.set('small', { n: 1 });
+  await map.set('huge', { n: 9007199254740993n });
+  await visit('open', { key: 'counts' });
+  assert.ok(await button('edit', entry('huge')).isDisabled());
+  await button('edit', entry('small')).click();
+  for (const number of ['9007199254740993', '-9007199254740993.0', '1e999']) {
+    await enter('value', `{"n":${number}}`);
+    await says('value', `the number ${number} cannot be stored exactly`);
+  }
+  assert.deepEqual(await map.get('small'), { n: 1 });
+  const exact = { n: 2 ** 53, text: '"9007199254740993', ratio: 0.1 + 0.2, large: 6.02e23 };
+  await enter('value', JSON.stringify(exact));
+  await becomes(() => map.get('small'), exact);
+});
+
 data("a key shows its last sibling's TTL, and a kept sibling keeps its own", async () => {
   await db.put('mixed', 'permanent');
   await db.put('mixed', 'brief', { ttlMs: 36_000_000 });
