@@ -554,6 +554,26 @@ data('a CBOR entry refuses a number that it would round', async () => {
   await becomes(() => map.get('small'), exact);
 });
 
+data('a write that gets no answer is not shown as one that failed', async () => {
+  await db.listOf('unanswered').push('first');
+  const cut = await browser.newPage();
+  await cut.routeWebSocket(/feed/, (socket) => {
+    const server = socket.connectToServer();
+    socket.onMessage((message) => {
+      server.send(message);
+      if (!message.includes('"type":"entry"')) return;
+      server.onMessage((answer) => answer.includes('"applied"') && socket.close());
+    });
+  });
+  await cut.goto(`${nodes.open.inspectorUrl}#data?key=unanswered`);
+  await cut.getByLabel('element').fill('second');
+  await cut.keyboard.press('Enter');
+  const failure = await cut.getByRole('alert').filter({ hasText: 'second' }).innerText();
+  await cut.close();
+  assert.match(failure, /It may or may not have been written: the connection broke/);
+  assert.deepEqual((await db.operate('unanswered', [['llen']])).results, [2n]);
+});
+
 data("a key shows its last sibling's TTL, and a kept sibling keeps its own", async () => {
   await db.put('mixed', 'permanent');
   await db.put('mixed', 'brief', { ttlMs: 36_000_000 });

@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
 import type { DataQuery, DataRequest, Followed, KeyName } from '../data/data-messages.ts';
-import { ask, link, welcome } from './store.ts';
+import { Unanswered, ask, link, welcome } from './store.ts';
 import { mayLeave } from './unsaved.ts';
 
 /** All names are escaped text. With `group`, the open key is its row `sort`. */
@@ -63,7 +63,12 @@ export const askData = async <T>(request: DataRequest): Promise<T> => {
       `the request was not sent, because it exceeds the inspector's limit of ${REQUEST_BYTES_MAX} bytes`,
     );
   }
-  return ask<T>(welcome.value?.node ?? '', { type: 'data', request }, ANSWER_MS);
+  try {
+    return await ask<T>(welcome.value?.node ?? '', { type: 'data', request }, ANSWER_MS);
+  } catch (error) {
+    if (request.type === 'follow' || !(error instanceof Unanswered)) throw error;
+    throw new Error(`It may or may not have been written: ${error.message}`, { cause: error });
+  }
 };
 
 export type Live<Result> = {

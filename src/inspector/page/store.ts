@@ -124,7 +124,8 @@ let changed = false;
 /** The latest gauges; copied to `nodes` a few times a second, as each change redraws all. */
 const told = new Map<string, NodeSeen>();
 let gaugesChanged = false;
-const waiting = new Map<number, (tell: Tell) => void>();
+/** Each gets its answer, or undefined if the connection breaks first. */
+const waiting = new Map<number, (tell: Tell | undefined) => void>();
 
 /** An address beside the page's script, under whatever path a proxy serves that. */
 export const urlOf = (name: string): string => new URL(name, import.meta.url).href;
@@ -141,6 +142,9 @@ export const signIn = (token: string): void => {
   location.reload();
 };
 
+/** The question was sent, so the node may have acted on it. */
+export class Unanswered extends Error {}
+
 export const connect = (): void => {
   const token = hexOf(new TextEncoder().encode(savedToken()));
   const protocols = token === '' ? [] : [`bearer.${token}`];
@@ -150,8 +154,7 @@ export const connect = (): void => {
   ws.onmessage = ({ data }) => hear(JSON.parse(String(data)) as FeedMessage);
   ws.onclose = () => {
     link.value = 'lost';
-    for (const answer of waiting.values())
-      answer({ type: 'refused', id: 0, reason: 'the connection broke' });
+    for (const answer of waiting.values()) answer(undefined);
     waiting.clear();
     setTimeout(connect, pauseMs);
     pauseMs = Math.min(4000, pauseMs * 2);
@@ -168,12 +171,13 @@ export const ask = <T>(node: string, question: Question, patienceMs = 5000): Pro
     const id = ++asked;
     const timer = setTimeout(() => {
       waiting.delete(id);
-      reject(new Error(`${node} ${isDown(node) ? 'is down' : 'did not answer'}`));
+      reject(new Unanswered(`${node} ${isDown(node) ? 'is down' : 'did not answer'}`));
     }, patienceMs);
     waiting.set(id, (tell) => {
       clearTimeout(timer);
       waiting.delete(id);
-      if (tell.type === 'answer') resolve(tell.answer as T);
+      if (tell === undefined) reject(new Unanswered('the connection broke'));
+      else if (tell.type === 'answer') resolve(tell.answer as T);
       else reject(new Error(tell.type === 'refused' ? tell.reason : 'no answer'));
     });
     send({ type: 'ask', node, ask: { ...question, id } as Ask });
