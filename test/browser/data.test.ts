@@ -516,25 +516,42 @@ data('a typed entry stays while its collection is empty', async () => {
   await entry('typed').waitFor();
 });
 
-data('a value cannot be typed on while it is being saved', async () => {
-  const slowDown = (delayMs) =>
-    Promise.all(
-      [nodes.open, nodes.blind].map((node) =>
-        node.client().admin('fault.apply', { fault: { type: 'slow-disk', delayMs } }),
+/** Opens `key` in a page of its own, and lets `divert` handle the answer to each applied write. */
+const pageDiverting = async (key, divert) => {
+  const own = await browser.newPage();
+  await own.routeWebSocket(/feed/, (socket) =>
+    socket
+      .connectToServer()
+      .onMessage((message) =>
+        message.includes('"answer":"applied"') ? divert(socket, message) : socket.send(message),
       ),
-    );
+  );
+  await own.goto(`${nodes.open.inspectorUrl}#data?${new URLSearchParams({ key })}`);
+  return own;
+};
+
+data('a value cannot be typed on while it is being saved', async () => {
   await db.put('slow', 'a');
-  await visit('open', { key: 'slow' });
-  await button('edit').click();
-  await slowDown(1000);
-  await page.keyboard.press('Control+Enter');
-  await page.keyboard.type('b');
-  await says('value', 'saving…');
-  assert.ok(await button('cancel').isDisabled());
-  const shown = await box('new value').inputValue();
-  await slowDown(0);
-  await editorGone();
-  assert.deepEqual(await stored('slow'), [shown]);
+  let answer;
+  const own = await pageDiverting('slow', (socket, message) => {
+    answer = () => socket.send(message);
+  });
+  const field = own.getByLabel('new value');
+  await button('edit', own).click();
+  await own.keyboard.type('b');
+  await own.keyboard.press('Control+Enter');
+  await own.keyboard.type('c');
+  assert.equal(await field.inputValue(), 'ab');
+  await own.locator('article pre', { hasText: 'ab' }).waitFor();
+  const shown = await own.locator('[data-panel=value]').innerText();
+  assert.match(shown, /saving…/);
+  assert.doesNotMatch(shown, /The key has changed/);
+  assert.ok(await button('cancel', own).isDisabled());
+  await eventually('the node has answered', () => answer !== undefined);
+  answer();
+  await field.waitFor({ state: 'detached' });
+  await own.close();
+  assert.deepEqual(await stored('slow'), ['ab']);
 });
 
 data('a CBOR entry refuses a number that it would round', async () => {
@@ -556,20 +573,11 @@ data('a CBOR entry refuses a number that it would round', async () => {
 
 data('a write that gets no answer is not shown as one that failed', async () => {
   await db.listOf('unanswered').push('first');
-  const cut = await browser.newPage();
-  await cut.routeWebSocket(/feed/, (socket) => {
-    const server = socket.connectToServer();
-    socket.onMessage((message) => {
-      server.send(message);
-      if (!message.includes('"type":"entry"')) return;
-      server.onMessage((answer) => answer.includes('"applied"') && socket.close());
-    });
-  });
-  await cut.goto(`${nodes.open.inspectorUrl}#data?key=unanswered`);
-  await cut.getByLabel('element').fill('second');
-  await cut.keyboard.press('Enter');
-  const failure = await cut.getByRole('alert').filter({ hasText: 'second' }).innerText();
-  await cut.close();
+  const own = await pageDiverting('unanswered', (socket) => socket.close());
+  await own.getByLabel('element').fill('second');
+  await own.keyboard.press('Enter');
+  const failure = await own.getByRole('alert').filter({ hasText: 'second' }).innerText();
+  await own.close();
   assert.match(failure, /It may or may not have been written: the connection broke/);
   assert.deepEqual((await db.operate('unanswered', [['llen']])).results, [2n]);
 });

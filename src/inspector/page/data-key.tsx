@@ -124,7 +124,7 @@ export const OpenKey = (props: {
     >
       <div ref={body} tabIndex={-1} class="open-key">
         <Trouble text={trouble} />
-        {draft === undefined || draft.context === context || isTyped ? null : (
+        {draft === undefined || draft.context === context || isTyped || isWriting ? null : (
           <p class="note">
             The key has changed since you started editing.{' '}
             {strongVersion
