@@ -18,7 +18,7 @@ export type Question =
   | { readonly type: 'read'; readonly page: Page; readonly pages: number }
   /** Reads for so long, without a pause. */
   | { readonly type: 'flood'; readonly page: Page; readonly ms: number }
-  /** Answered with the median time of a single get, in ms. */
+  /** Answered with the median time of a single get at the slowest node, in ms. */
   | { readonly type: 'light'; readonly bytes: number; readonly ms: number };
 
 const PAGES_AT_ONCE = 16;
@@ -30,6 +30,8 @@ const { connect }: typeof clients = await import(
   pathToFileURL(join(process.argv[2]!, 'dist/src/client/index.js')).href
 );
 let db: clients.Client;
+/** A client keeps to one node, which may or may not be the flooded one. So each node gets its own. */
+let neighbours: readonly clients.Client[];
 let connections: readonly Redis[];
 
 const keysOf = (bytes: number): string[] =>
@@ -58,14 +60,17 @@ const read = async ({ way, keys, bytes }: Page, goesOn: () => boolean): Promise<
 };
 
 const light = async (bytes: number, ms: number): Promise<number> => {
-  const timesMs: number[] = [];
   const keys = keysOf(bytes);
-  for (const untilMs = performance.now() + ms; performance.now() < untilMs; await sleep(5)) {
-    const beganMs = performance.now();
-    await db.get(keys[timesMs.length % keys.length]!);
-    timesMs.push(performance.now() - beganMs);
-  }
-  return median(timesMs);
+  const medianAt = async (neighbour: clients.Client): Promise<number> => {
+    const timesMs: number[] = [];
+    for (const untilMs = performance.now() + ms; performance.now() < untilMs; await sleep(10)) {
+      const beganMs = performance.now();
+      await neighbour.get(keys[timesMs.length % keys.length]!);
+      timesMs.push(performance.now() - beganMs);
+    }
+    return median(timesMs);
+  };
+  return Math.max(...(await Promise.all(neighbours.map(medianAt))));
 };
 
 answerQuestions<Question, number>(async (question) => {
@@ -80,6 +85,7 @@ answerQuestions<Question, number>(async (question) => {
   }
   if (question.type === 'light') return light(question.bytes, question.ms);
   db = connect([...question.urls], { timeoutMs: TIMEOUT_MS });
+  neighbours = question.urls.map((url) => connect(url, { addresses: 'given' }));
   connections = Array.from({ length: PAGES_AT_ONCE }, () => new Redis(question.redisUrl));
   return 0;
 });
