@@ -15,7 +15,12 @@ let cluster;
 documents.before(async () => {
   assert.ok(programs.length >= 5, 'the programs are found');
   linkCoterie(project);
-  cluster = await LiveCluster.start(3, ['--partitions', '8', '--strong', 'name:,lock:,stock:,payment:']);
+  cluster = await LiveCluster.start(3, [
+    '--partitions',
+    '8',
+    '--strong',
+    'name:,lock:,stock:,payment:',
+  ]);
 });
 
 documents.after(async () => {
