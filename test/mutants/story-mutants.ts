@@ -141,7 +141,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
         'isBounded = false && beginByMs',
       ],
     ],
-    story: ['test/sim/late-write-stories', 'arrives after its timeout'],
+    story: ['test/sim/late-client-stories', 'arrives after its timeout'],
   },
   {
     name: "a put that is forwarded without its client's begin-by time (A17)",
@@ -152,25 +152,25 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
         'timeoutMs',
       ],
     ],
-    story: ['test/sim/late-write-stories', 'forwards too late'],
+    story: ['test/sim/late-client-stories', 'forwards too late'],
   },
   {
     name: "an operation that is forwarded without its client's begin-by time (A17)",
     changes: [['src/node/features/operations/operations', 'deadline.awaitedMs', 'Infinity']],
-    story: ['test/sim/late-write-stories', 'forwards too late'],
+    story: ['test/sim/late-client-stories', 'forwards too late'],
   },
   // Seeds send no flush.
   {
     name: 'a flush that other nodes hear of only by its deletes (T14)',
     changes: [['src/node/features/operations/flushes', 'node !== self', 'false']],
-    story: ['test/sim/flush-stories', 'keys that are set during a flush stay'],
+    story: ['test/sim/flushdb-stories', 'keys that are set during a flush stay'],
   },
   {
     name: 'a flush that spares an old key for an addition (T14)',
     changes: [
       ['src/core/datatypes/operation', `tracksFresh && draft.type === 'none'`, 'tracksFresh'],
     ],
-    story: ['test/sim/flush-stories', 'leaves nothing of the old key'],
+    story: ['test/sim/flushdb-stories', 'leaves nothing of the old key'],
   },
   {
     name: 'a flush that spares a set which only one node holds (T14)',
@@ -181,7 +181,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
         'length >= 0) return answerAll()',
       ],
     ],
-    story: ['test/sim/flush-stories', 'a quorum has the keys'],
+    story: ['test/sim/flushdb-stories', 'a quorum has the keys'],
   },
   // Seeds have no session store.
   {

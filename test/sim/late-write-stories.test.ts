@@ -1,172 +1,230 @@
-/** A client's write does not begin after its call has timed out (RULES A17). */
+/** A write that waited in a socket or at a frozen node must not undo later ones (RULES A17). */
 import * as assert from 'node:assert/strict';
-import { connectOn } from '../../src/client/api/connect.ts';
-import { nodeMd5 } from '../../src/client/transport/node-socket.ts';
+import { Deadline } from '../../src/core/base/deadline.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
-import { LifeClock } from '../../src/sim/runtime/clock.ts';
-import { decodeServerReply, encodeServerReply } from '../../src/wire/reply-codec.ts';
-import { decodeClientRequest } from '../../src/wire/request-decoder.ts';
-import { encodeClientRequest } from '../../src/wire/request-encoder.ts';
-import { DEFAULT_CONFIG } from '../../src/node/runtime/config/config.ts';
-import { simulated } from '../client/simulated.ts';
 import { suite } from '../suite.ts';
+import { codeOf, until } from './cluster.ts';
+import { KEY, lastOf, requestOf, send, typed } from './typed-cluster.ts';
 
-const stories = suite('writes that arrive late');
-const TIMEOUT_MS = 500;
+const stories = suite('late writes');
 
-/**
- * Connects to one node, as a program in Node.js does. Frames take `wire.upMs` and `wire.downMs`, and
- * keep their order. The node never learns that a call was cancelled, as if that frame were still lost.
- */
-const clientAt = async ({ world }, host, { hear = (reply) => reply, ...options } = {}) => {
-  const clock = new LifeClock(world.clock);
-  const wire = { upMs: 1, downMs: 1, sent: [] };
-  const inOrder = (way) => {
-    let freeAtMs = 0;
-    return (task) => {
-      freeAtMs = Math.max(freeAtMs + 0.001, world.clock.nowMs + wire[way]);
-      world.clock.schedule(task, freeAtMs - world.clock.nowMs);
-    };
-  };
-  const dial = (_, events) => {
-    const [up, down] = [inOrder('upMs'), inOrder('downMs')];
-    const session = host.node.clientPort.accept({
-      remote: 'program',
-      send: (frame) => {
-        const { id, reply } = decodeServerReply(new Uint8Array(frame));
-        down(() => events.received(encodeServerReply(id, hear(reply))));
-      },
-      greeted: () => undefined,
-      bufferedBytes: () => 0,
-    });
-    down(() => events.opened());
-    const send = (frame) => {
-      const { request, beginByMs } = decodeClientRequest(frame, DEFAULT_CONFIG);
-      wire.sent.push({ beginByMs, ...request });
-      if (request.type !== 'cancel') up(() => session.received(frame));
-    };
-    return { send, close: () => undefined };
-  };
-  const sockets = { dial, pingEveryMs: 2000 };
-  const platform = { sockets, clock, random: world.random('program'), md5: nodeMd5 };
-  const settings = { addresses: 'given', timeoutMs: TIMEOUT_MS, ...options };
-  const db = connectOn({ coordination: 'server', ...platform }, host.address, settings);
-  await db.get('first');
-  return { db, wire, clock };
-};
+const STRONG = { strong: [{ prefix: KEY, home: 'default' }] };
 
-const story = (name, body) =>
-  stories(name, () =>
-    simulated(
-      async (cluster) => {
-        await cluster.after(5000);
-        await body(cluster, cluster.connect(1).client);
-      },
-      5,
-      [],
-      [{ prefix: 's:', home: 'default' }],
-    ),
-  );
-
-const WRITES = {
-  put: (db, key) => db.put(key, 'late'),
-  putMany: async (db, key) => {
-    for await (const { error } of db.putMany([{ key, value: 'late' }])) if (error) throw error;
-  },
-  set: (db, key) => db.set(key, 'late'),
-  increment: (db, key) => db.increment(key),
-  's:set': (db, key) => db.set(key, 'late'),
-};
-
-story('a write that arrives after its timeout is not applied', async (cluster, other) => {
-  for (const [key, write] of Object.entries(WRITES)) {
-    const { db, wire } = await clientAt(cluster, cluster.world.hosts[0]);
-    wire.upMs = TIMEOUT_MS + 20;
-    await assert.rejects(write(db, key), { code: 'TIMEOUT' }, key);
-    await cluster.after(1000);
-    assert.deepEqual((await other.get(key)).values, [], key);
-  }
-});
-
-story('nor is one that a node receives in time, and forwards too late', async (cluster, other) => {
-  const { world, after } = cluster;
-  for (const [key, write] of Object.entries(WRITES)) {
-    const owners = world.hosts[0].node.ringView.ownersOf(keyOfText(key));
-    const host = world.hosts.find(({ id }) => !owners.includes(id));
-    const { db, wire } = await clientAt(cluster, host, { timeoutMs: 1000 });
-    wire.upMs = 950;
-    const writing = write(db, key);
-    await after(940);
-    const others = world.hosts.filter((it) => it !== host);
-    for (const { name } of others) world.network.clog(host.name, name);
-    await assert.rejects(writing, { code: 'TIMEOUT' }, key);
-    await after(20);
-    for (const { name } of others) world.network.unclog(host.name, name);
-    await after(2000);
-    assert.deepEqual((await other.get(key)).values, [], key);
-  }
-});
-
-story('a write on a slow link succeeds', async (cluster) => {
-  const { db, wire } = await clientAt(cluster, cluster.world.hosts[0]);
-  for (const [upMs, downMs] of [
-    [440, 1],
-    [1, 440],
-    [220, 220],
+for (const freeze of ['pause', 'sleep']) {
+  for (const [late, later, read, expected] of [
+    ['getset 1', 'set 2; del', 'get', null],
+    ['hset f old', 'hset f new', 'hget f', 'new'],
+    ['sadd m', 'sadd m; srem m', 'smembers', []],
   ]) {
-    Object.assign(wire, { upMs, downMs });
-    // The clock is read again over this link.
-    await cluster.after(12_000);
-    for (const [key, write] of Object.entries(WRITES)) await write(db, `${key} ${upMs}`);
+    stories(`"${late}" that was given up in its owner's ${freeze} does not undo "${later}"`, () => {
+      const { world, run, first, second } = typed();
+      world.hosts[first].clock[freeze](6000);
+      assert.equal(run(second, late, {}, 3100), 'CONNECTION_LOST');
+      run(second, later);
+      world.clock.advance(10_000);
+      assert.deepEqual(run(second, read, { r: 3 }), expected);
+    });
   }
-  assert.ok(wire.sent.filter(({ type }) => type === 'ping').length >= 3);
+
+  stories(`a ${freeze} between the read and the write of a round drops its late operation`, () => {
+    for (const asker of ['first', 'second']) {
+      const { world, run, ...at } = typed();
+      const owner = world.hosts[at.first];
+      send(world, at[asker], requestOf('set 1', { r: 3 }));
+      until(world, 'the read', () => owner.node.coordinators === 2, 100, 0.01);
+      owner.clock[freeze](6000);
+      world.clock.advance(3100);
+      run(at.second, 'set 2; del');
+      world.clock.advance(10_000);
+      assert.equal(run(at.second, 'get', { r: 3 }), null);
+    }
+  });
+
+  stories(`a strong write that timed out during its proposer's ${freeze} is not applied`, () => {
+    for (const frozen of [0, 1, 2]) {
+      const { world, run } = typed(STRONG);
+      const asker = (frozen + 1) % 3;
+      assert.equal(run(asker, 'set 0'), 'OK');
+      world.hosts[frozen].clock[freeze](6000);
+      run(asker, 'set 1', { timeoutMs: 1000 }, 2500);
+      assert.equal(run(asker, 'set 2; del', {}, 3000), 1);
+      world.clock.advance(10_000);
+      assert.equal(run(asker, 'get'), null);
+    }
+  });
+
+  stories(`after a ${freeze} a node refuses the writes that waited, but not the reads`, () => {
+    const { world, run, putOf, second } = typed();
+    world.hosts[second].clock[freeze](2500);
+    const waited = [requestOf('set 1'), putOf(second, 'v'), requestOf('get')].map((request) =>
+      send(world, second, request),
+    );
+    world.clock.advance(3200);
+    assert.deepEqual(
+      waited.map(({ reply }) => reply.details?.outcome ?? reply.type),
+      ['refused', 'refused', 'operated'],
+    );
+    assert.equal(run(second, 'incr'), 1);
+  });
+}
+
+stories('a forwarded delete that timed out does not take what was added later', () => {
+  const { world, run, put, first } = typed({ nodes: 4 });
+  const owners = world.hosts[0].node.ringView.ownersOf(KEY);
+  const asker = world.hosts.findIndex(({ id }) => !owners.includes(id));
+  for (const owner of owners) world.network.clog(world.hosts[asker].name, world.hostOf(owner).name);
+  assert.equal(codeOf(put(asker, '', { value: 'tombstone' }, 3100)), 'TIMEOUT');
+  run(first, 'sadd a');
+  world.network.heal();
+  world.clock.advance(5000);
+  assert.deepEqual(run(first, 'smembers'), ['a']);
 });
 
-story(
-  'a client that has misread the clock pings, and sends its write again',
-  async (cluster, other) => {
-    // As if the client's machine had stood still for five seconds since WELCOME.
-    const hear = (reply) =>
-      reply.type === 'welcome' ? { ...reply, clockMs: reply.clockMs - 5000 } : reply;
-    for (const [key, write] of Object.entries(WRITES)) {
-      const { db, wire } = await clientAt(cluster, cluster.world.hosts[0], { hear, retriesMax: 0 });
-      wire.sent.length = 0;
-      await write(db, key);
-      const [first, ping, second, ...more] = wire.sent;
-      assert.deepEqual([ping.type, second.type, more], ['ping', first.type, []], key);
-      assert.equal((await other.get(key)).text(), key === 'increment' ? '1' : 'late');
-    }
-  },
-);
+stories('an operation that comes late is sent again, and counts once', () => {
+  const { world, run, first, second } = typed();
+  world.network.faults.duplication = 1;
+  world.hosts[first].clock.pause(1200);
+  assert.equal(run(second, 'incr', {}, 1300), 1);
+  world.clock.advance(3000);
+  assert.equal(run(second, 'get'), '1');
+});
 
-story('a jump of either wall clock fails no write', async (cluster) => {
-  const [host] = cluster.world.hosts;
-  const { db, clock, wire } = await clientAt(cluster, host);
-  for (const skewMs of [3000, -3000]) {
-    for (const each of [clock, host.clock]) {
-      each.skewMs = skewMs;
-      await cluster.after(2000);
-      wire.sent.length = 0;
-      await db.increment('n');
-      assert.equal(wire.sent.filter(({ type }) => type === 'operate').length, 1);
+stories('an operation that comes late is not sent again with less time than it had', () => {
+  const { world, ask, run, first, second } = typed();
+  world.hosts[first].clock.pause(1280);
+  const { details } = ask(second, requestOf('incr', { timeoutMs: 1500 }), 1300);
+  assert.deepEqual(details, { outcome: 'refused', retryable: false });
+  assert.equal(run(second, 'get', { r: 3 }), null);
+});
+
+stories('an operation whose read takes longer than its begin-by time is still applied', () => {
+  const { world, run, first, second } = typed();
+  world.hosts[3 - first - second].clock.pause(900);
+  assert.equal(run(second, 'incr', { r: 3 }, 1000), 1);
+});
+
+/** The first owner is so slow that it needs about 400 ms for each of six ZADDs. */
+const sixZadds = (asker, timeoutMs) => {
+  const { world, run, ...at } = typed({ config: { turnStepsMax: 1000 } });
+  const { clock } = world.hosts[at.first];
+  clock.workMs = 10;
+  const keys = Array.from({ length: 60 }, (_, index) => keyOfText(`z${index}`))
+    .filter((key) => world.hosts[0].node.ringView.ownersOf(key)[0] === world.hosts[at.first].id)
+    .slice(0, 6);
+  const members = Array.from({ length: 100 }, (_, index) => `${index} m${index}`).join(' ');
+  const sent = keys.map((key) =>
+    send(world, at[asker], requestOf(`zadd ${members}`, { key, timeoutMs })),
+  );
+  world.clock.advance(timeoutMs + 2000);
+  clock.workMs = 0;
+  return sent.map(({ reply }, index) => ({
+    reply,
+    size: run(at.first, 'zcard', { key: keys[index], r: 3 }),
+  }));
+};
+
+stories('six large ZADDs with just enough time are applied at their owner', () => {
+  assert.deepEqual(
+    sixZadds('first', 2800).map(({ size }) => size),
+    Array(6).fill(100),
+  );
+});
+
+stories('through another node, each of six large ZADDs is applied or told to send less', () => {
+  for (const timeoutMs of [1000, 2000, 2800]) {
+    const all = sixZadds('second', timeoutMs);
+    for (const { reply, size } of all) {
+      assert.deepEqual(
+        [reply.details?.outcome, size],
+        reply.type === 'failed' ? ['refused', 0] : [undefined, 100],
+      );
+      if (reply.type === 'failed') assert.match(reply.message, /send less at once/);
+    }
+    assert.ok(all.some(({ size }) => size === 0));
+  }
+});
+
+stories('a repeated SET that comes late is unknown, since its first copy was lost', () => {
+  const { world, first, second } = typed();
+  const third = 3 - first - second;
+  const [, next] = world.hosts[0].node.ringView.ownersOf(KEY);
+  const asker = world.hosts[second].id === next ? third : second;
+  world.hosts[first].clock.pause(100);
+  const sent = send(world, asker, requestOf('set 1', { timeoutMs: 2000 }));
+  world.clock.advance(10);
+  world.crash(world.hosts[first]);
+  world.clock.advance(980);
+  world.hostOf(next).clock.pause(850);
+  world.clock.advance(950);
+  assert.deepEqual([sent.reply.code, sent.reply.details.outcome], ['CONNECTION_LOST', 'unknown']);
+});
+
+stories('a write with too little time left is refused, and a read is still served', () => {
+  for (const options of [{}, STRONG]) {
+    const { world, run, putOf, first, second } = typed(options);
+    for (const at of [first, second]) {
+      const { handler, stalls } = world.hosts[at].node;
+      const deadline = new Deadline(stalls, 1000);
+      world.clock.advance(920);
+      const outcomes = [];
+      [requestOf('set 1'), putOf(at, 'v'), requestOf('get')].forEach((request, index) =>
+        handler.handle(
+          request,
+          (reply) => (outcomes[index] = reply.details?.outcome ?? reply.type),
+          deadline,
+        ),
+      );
+      world.clock.advance(100);
+      assert.deepEqual(outcomes, ['refused', 'refused', 'operated']);
+    }
+    assert.equal(run(first, 'get'), null);
+  }
+});
+
+stories('a wall clock that jumps ahead ends neither a read nor a write that has begun', () => {
+  const { world, putOf, first } = typed();
+  for (const host of world.hosts) if (host !== world.hosts[first]) host.clock.pause(50);
+  const requests = [
+    requestOf('get', { key: keyOfText('other') }),
+    putOf(first, 'v'),
+    requestOf('incr'),
+  ];
+  const sent = requests.map((request) => send(world, first, request));
+  world.clock.advance(10);
+  world.hosts[first].clock.skewMs += 10_000;
+  world.clock.advance(200);
+  assert.deepEqual(
+    sent.map(({ reply }) => reply.details?.outcome ?? reply.type),
+    ['operated', 'applied', 'refused'],
+  );
+});
+
+stories('nodes that have not heard each other for minutes forward writes at once', () => {
+  for (const options of [{}, STRONG]) {
+    const config = { neighbours: 2, linkIdleMs: 100, exchangeIntervalMs: 3_600_000 };
+    const { world, run, put } = typed({ nodes: 7, config, ...options });
+    world.clock.advance(40_000);
+    for (const at of world.hosts.keys())
+      assert.equal(run(at, 'incr', { timeoutMs: 500 }, 100), at + 1);
+    world.clock.advance(40_000);
+    for (const at of world.hosts.keys()) {
+      assert.equal(codeOf(put(at, '', { value: 'tombstone' }, 100)), 'applied');
     }
   }
 });
 
-story('a node that reports no clock gets no begin-by time', async (cluster) => {
-  const hear = (reply) => ({ ...reply, clockMs: undefined });
-  const { db, wire } = await clientAt(cluster, cluster.world.hosts[0], { hear });
-  await cluster.after(12_000);
-  await db.set('k', 'v');
-  assert.ok(wire.sent.every(({ type, beginByMs }) => type !== 'ping' && beginByMs === undefined));
-});
-
-stories('a begin-by time may be large, but must be a whole number', () => {
-  const commands = [{ name: 'incr', args: [] }];
-  const request = { type: 'operate', key: keyOfText('k'), commands, timeoutMs: 1 };
-  const decoded = (ms) => decodeClientRequest(encodeClientRequest(1, request, ms), DEFAULT_CONFIG);
-  assert.equal(decoded(2 ** 40).beginByMs, 2 ** 40);
-  assert.match(decoded(-1).error.message, /beginBy/);
+stories('after a lost link, "unknown" and the next owner wait for the begin-by time', () => {
+  const { world, first, second } = typed();
+  const sentMs = world.clock.nowMs;
+  world.hosts[first].clock.pause(100);
+  const lost = send(world, second, requestOf('getset 1'));
+  world.clock.advance(10);
+  world.crash(world.hosts[first]);
+  world.clock.advance(200);
+  const next = send(world, second, requestOf('set 2'));
+  world.clock.advance(2000);
+  assert.deepEqual([lastOf(lost.reply), lastOf(next.reply)], ['CONNECTION_LOST', 'OK']);
+  assert.ok(Math.min(lost.atMs, next.atMs) >= sentMs + 1000);
 });
 
 stories.run();
