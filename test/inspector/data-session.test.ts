@@ -219,6 +219,48 @@ sessions('of equal elements of a list, the chosen one is removed or none', async
   );
 });
 
+sessions('an edit of an entry never overwrites a simultaneous write', async () => {
+  const { session } = open();
+  for (const [collection, read, writeOf] of [
+    ['map', 'hget', (name) => ['hset', name, '7']],
+    ['sorted-set', 'zscore', (name) => ['zadd', '7', name]],
+  ]) {
+    for (const key of [collection, `lock:${collection}`]) {
+      const run = async (command) => (await db.operate(key, [command])).results[0];
+      const set = (name, value, edited) =>
+        session.answer({
+          type: 'entry',
+          key,
+          collection,
+          action: 'add',
+          bytes: [btoa(name), btoa(value)],
+          edited,
+        });
+      await set('old', '1');
+      for (const [name, edited] of [['old', { name: btoa('old'), value: btoa('1') }], ['new']]) {
+        await Promise.allSettled([set(name, '2', edited), run(writeOf(name))]);
+        assert.equal(Buffer.from(await run([read, name])).toString(), '7', `${key} ${name}`);
+      }
+    }
+  }
+});
+
+sessions('writes to other entries do not keep an edit from being saved', async () => {
+  const { session } = open();
+  const map = db.mapOf('busy');
+  await map.set('edited', 'before');
+  let isSaved = false;
+  const writing = Array.from({ length: 8 }, async (_, writer) => {
+    for (let at = 0; !isSaved; at++) await map.set(`other ${writer}`, String(at));
+  });
+  const edited = { name: btoa('edited'), value: btoa('before') };
+  const bytes = [btoa('renamed'), btoa('after')];
+  const write = { type: 'entry', key: 'busy', collection: 'map', action: 'add', bytes, edited };
+  await session.answer(write).finally(() => (isSaved = true));
+  await Promise.all(writing);
+  assert.deepEqual([await map.get('edited'), await map.get('renamed')], [undefined, 'after']);
+});
+
 sessions('a query stops when another of its type comes, or nobody asks for it', async () => {
   const world = new WorldClock();
   const { follow } = open({ clock: new LifeClock(world) });

@@ -2,7 +2,6 @@
 import type { Client, KeyInput } from '../../client/api/client.ts';
 import { succeeded } from '../../client/calls/commands.ts';
 import type { CommandInput, Result } from '../../client/calls/commands.ts';
-import { sameBytes } from '../../core/base/bytes.ts';
 import { byteString } from '../../core/base/ids.ts';
 import { isBytes } from '../../core/base/realms.ts';
 import { isCollection } from '../../core/datatypes/collections.ts';
@@ -138,36 +137,47 @@ export const changeEntry = async (client: Client, write: EntryWrite): Promise<un
   );
 };
 
-const checkUnchanged = (now: Result, shown: Uint8Array): void => {
+/**
+ * A script is one operation, so no other write comes between its checks and its changes. A guard on
+ * the key's version would also fail for writes to other entries, and so starve on a busy key.
+ */
+const SET_ENTRY = `
+local key, lookUp, add, remove = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
+local overwrites, name, value, edited, shown = ARGV[4] == 'true', ARGV[5], ARGV[6], ARGV[7], ARGV[8]
+local found = redis.pcall(lookUp, key, name)
+if type(found) == 'table' then return found end
+if edited then
+  local now = redis.call(lookUp, key, edited)
+  if now ~= shown then return now and 'changed' or 'removed' end
+end
+if found and name ~= edited and not overwrites then return 'exists' end
+local added = add == 'zadd' and redis.pcall(add, key, value, name) or redis.pcall(add, key, name, value)
+if type(added) == 'table' then return added end
+if edited and name ~= edited then redis.call(remove, key, edited) end
+return 'applied'`;
+
+const REFUSALS = {
   // The write would bring back the entry, and an expired key without its TTL.
-  if (!isBytes(now)) {
-    throw new Error('the entry has expired or was removed. To add it again, cancel the edit first');
-  }
-  if (!sameBytes(now, shown)) {
-    throw new Error('the entry has changed since you started editing. Cancel, and edit it again');
-  }
+  removed: 'the entry has expired or was removed. To add it again, cancel the edit first',
+  changed: 'the entry has changed since you started editing. Cancel, and edit it again',
 };
 
-/** Sets a field's value or a member's score. A renamed entry loses its old name in the same operation. */
+/** Sets a field's value or a member's score. A renamed entry loses its old name. */
 const setEntry = async (
   client: Client,
   type: 'map' | 'sorted-set',
   name: Uint8Array,
   write: EntryWrite,
 ): Promise<WriteOutcome> => {
-  const key = keyNamed(write);
-  const value = decoded(write.bytes[1], 'the value');
-  const edited = write.edited && decoded(write.edited.name, 'the edited entry');
-  const lookUp = (each: Uint8Array): Promise<Result> => command(client, key, [LOOKUPS[type], each]);
-  if (edited !== undefined) {
-    checkUnchanged(await lookUp(edited), decoded(write.edited?.value, 'the edited value'));
-  }
-  const isNewName = edited === undefined || !sameBytes(edited, name);
-  if (isNewName && write.overwrites !== true && (await lookUp(name)) !== null) return 'exists';
+  const { bytes, edited, overwrites = false } = write;
   const { add, remove } = COLLECTIONS[type];
-  const commands: CommandInput[] = [type === 'map' ? [add, name, value] : [add, value, name]];
-  if (isNewName && edited !== undefined) commands.push([remove, edited]);
-  const { results } = await client.operate(key, commands, { timeoutMs: TIMEOUT_MS });
-  for (const result of results) succeeded(result);
-  return 'applied';
+  const entry = [name, decoded(bytes[1], 'the value')];
+  if (edited) {
+    entry.push(decoded(edited.name, 'the edited entry'), decoded(edited.value, 'the edited value'));
+  }
+  const argv = [LOOKUPS[type], add, remove, String(overwrites), ...entry];
+  const result = await command(client, keyNamed(write), ['eval', SET_ENTRY, ...argv]);
+  const outcome = byteString(result as Uint8Array) as WriteOutcome | keyof typeof REFUSALS;
+  if (outcome === 'applied' || outcome === 'exists') return outcome;
+  throw new Error(REFUSALS[outcome]);
 };
