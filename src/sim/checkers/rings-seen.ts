@@ -101,12 +101,12 @@ class SiteRingsSeen {
     return [...(this.#ever[this.#world.partitionOf(key)] ?? new Map()).values()];
   }
 
-  /** The owners of `key` by the newest register that a serving node has. */
+  /** The owners of `key` by the newest register that a serving node has, or last had if none serves. */
   ownersNow(key: string): readonly NodeId[] {
     const partition = this.#world.partitionOf(key);
-    const views = this.#hosts().flatMap(({ node }) =>
-      node!.ringView.isSiteGone ? [] : [node!.ringView],
-    );
+    const serving = this.#hosts().map(({ node }) => node!.ringView);
+    const known = serving.length > 0 ? serving : [...this.#lastViews.values()];
+    const views = known.filter(({ isSiteGone }) => !isSiteGone);
     const versions = views.map((view) => view.versionOf(partition));
     return views[versions.indexOf(Math.max(...versions))]?.inForce.table[partition] ?? [];
   }
