@@ -86,7 +86,7 @@ test('agreed values count as memory while they wait, and towards the limit of a 
 test('each key is charged to the turn', () => {
   const { client, turns } = holding();
   client.send(mgetOf(100));
-  assert.ok(turns.counts.steps > 100 * 600, `${turns.counts.steps}`);
+  assert.ok(turns.counts.steps > 100 * 2000, `${turns.counts.steps}`);
 });
 
 test.run();

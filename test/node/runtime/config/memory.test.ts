@@ -1,6 +1,5 @@
 /** The setting `memory`, and the limits that follow from it. */
 import * as assert from 'node:assert/strict';
-import { COLLECTIONS } from '../../../../src/core/ring/features.ts';
 import { DEFAULT_CONFIG } from '../../../../src/node/runtime/config/config.ts';
 import { limitsOf } from '../../../../src/node/runtime/config/datatype-limits.ts';
 import { valueIn } from '../../../../src/node/runtime/config/limits.ts';
@@ -57,7 +56,7 @@ memory('is refused if it is too small, but a small container gets the smallest s
 memory('never lowers what one client may send or get', () => {
   for (const size of ['384MiB', '1GiB', '1024GiB']) {
     const config = configWith({}, size);
-    assert.deepEqual(limitsOf(config, [COLLECTIONS]), limitsOf(DEFAULT_CONFIG, [COLLECTIONS]));
+    assert.deepEqual(limitsOf(config), limitsOf(DEFAULT_CONFIG));
     for (const name of ['links', 'clientBufferBytesMax', 'peerBufferBytesMax'])
       assert.deepEqual(config[name], DEFAULT_CONFIG[name]);
   }
