@@ -1,7 +1,7 @@
 /**
- * The coordinator of one read of many keys (RULES A30). It sends one message to each owner that a get of these
- * keys would ask, and replies with the records on which R owners agree. It merges, repairs and
- * degrades nothing: every other key is left to a get of its own.
+ * The coordinator of one read of many keys (RULES A30). It sends one message to each owner that a
+ * get of these keys would ask, and replies with the records on which R owners agree. It merges,
+ * repairs and degrades nothing: every other key is left to a get of its own.
  *
  *   collecting ──no key is open──▶ done
  *    │  ▲ └──patience──▶ done (the open keys are left to gets)

@@ -11,7 +11,7 @@ import type { ValueInput } from './calls/inputs.ts';
 import { isConflict } from './api/requests.ts';
 import type { Values } from './calls/values.ts';
 import { isBadValue } from './ordered-writes.ts';
-import type { OrderedWrite, Turn, Waiting } from './ordered-writes.ts';
+import type { OrderedWrite, QueuedKey, Waiting } from './ordered-writes.ts';
 
 /** The options of every read of such a store. A degraded read could undo a logout. */
 export const READ_NEWEST = { lastWriteWins: true, degraded: false } as const;
@@ -74,7 +74,7 @@ const dropObsolete = (batch: Batch, read: Values): void => {
  * Resolves to the timestamp that the next write must exceed.
  */
 const writeLast = async (
-  { internals: { writer }, key }: Turn,
+  { internals: { writer }, key }: QueuedKey,
   batch: Batch,
   read: Values,
   earliestMs: number,
@@ -123,17 +123,17 @@ const writeLast = async (
   return earliestMs;
 };
 
-const send = async (turn: Turn, batch: Batch): Promise<void> => {
-  const { reader, writer } = turn.internals;
+const send = async (queued: QueuedKey, batch: Batch): Promise<void> => {
+  const { reader, writer } = queued.internals;
   try {
     const options = { ...batch.at(-1)!.timed, ...READ_NEWEST, typed: true };
-    const read = await reader.readFirst(turn.key, options);
+    const read = await reader.readFirst(queued.key, options);
     // A read can miss the previous batch, for example with R = 1.
-    turn.earliestMs = Math.max(turn.earliestMs, lastWriteMs(read, writer.nowMs())) + 1;
+    queued.earliestMs = Math.max(queued.earliestMs, lastWriteMs(read, writer.nowMs())) + 1;
     const { write: last } = batch.at(-1)!;
-    if (last.type !== 'put') turn.earliestMs += last.leadMs?.(read) ?? 0;
+    if (last.type !== 'put') queued.earliestMs += last.leadMs?.(read) ?? 0;
     dropObsolete(batch, read);
-    turn.earliestMs = await writeLast(turn, batch, read, turn.earliestMs);
+    queued.earliestMs = await writeLast(queued, batch, read, queued.earliestMs);
     let isFound = read.state === 'found';
     for (const { write, resolve } of batch.splice(0)) {
       resolve(isFound);

@@ -13,7 +13,7 @@ import { INTERNALS } from './api/internals.ts';
 import type { Internals } from './api/internals.ts';
 
 /** The batches of a key share this for as long as its queue is not empty. */
-export type Turn = {
+export type QueuedKey = {
   readonly internals: Internals;
   readonly key: Key;
   /** The timestamp that the next batch must exceed. */
@@ -26,7 +26,7 @@ export type OrderedWrite<Write> = {
   /** Consecutive writes with the same id form a batch. Without an id, a write is sent alone. */
   readonly batchId: string | undefined;
   /** Removes each write from `batch` that it settles. The others are sent again. */
-  send(turn: Turn, batch: Waiting<Write>[]): Promise<void>;
+  send(queued: QueuedKey, batch: Waiting<Write>[]): Promise<void>;
 };
 
 export type Waiting<Write> = OrderedWrite<Write> & {
@@ -94,10 +94,10 @@ export class OrderedWrites {
 
   async #drain(key: Key, queue: Queue): Promise<void> {
     this.#queues.set(key, queue);
-    const turn = { internals: this.#internals, key, earliestMs: 0 };
+    const queued = { internals: this.#internals, key, earliestMs: 0 };
     while (queue.length > 0) {
       const batch = takeBatch(queue);
-      await batch[0]!.send(turn, batch);
+      await batch[0]!.send(queued, batch);
       queue.unshift(...batch);
     }
     this.#queues.delete(key);

@@ -19,7 +19,7 @@ import { keyOfRead } from './calls/values.ts';
 import type { Values } from './calls/values.ts';
 import { CLOCK_SKEW_MS_MAX, READ_NEWEST, lastWriteMs } from './newest-writes.ts';
 import { isBadValue } from './ordered-writes.ts';
-import type { OrderedWrite, Turn, Waiting } from './ordered-writes.ts';
+import type { OrderedWrite, QueuedKey, Waiting } from './ordered-writes.ts';
 import { codec, keptTimes, sessionIn } from './stored-session.ts';
 import type { SessionData, Stored } from './stored-session.ts';
 import { jitteredMs } from './transport/operation.ts';
@@ -162,7 +162,10 @@ const batchIdOf = (next: Replacement): string | undefined =>
     : `${next.touched ? 'touch' : 'save'} ${next.expected}`;
 
 /** If the last write's value is refused, the one before it is sent next. */
-const sendLast = async ({ internals, key }: Turn, batch: Waiting<Replacement>[]): Promise<void> => {
+const sendLast = async (
+  { internals, key }: QueuedKey,
+  batch: Waiting<Replacement>[],
+): Promise<void> => {
   const { write, timed } = batch.at(-1)!;
   try {
     const hasHeld = await replace(internals, key, write, timed);

@@ -424,7 +424,7 @@ export class RingView {
   }
 }
 
-/** Whether these are the same nodes, in any order; undefined agrees with all. */
+/** Whether these are the same nodes, in any order. */
 const isSame = (said: readonly NodeId[] | undefined, ours: readonly NodeId[]): boolean =>
   said?.length === ours.length && ours.every((node) => said.includes(node));
 
