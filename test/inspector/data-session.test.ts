@@ -245,6 +245,21 @@ sessions('an edit of an entry never overwrites a simultaneous write', async () =
   }
 });
 
+sessions('an entry is added to a row of a group, and to a key of another database', async () => {
+  const { session } = open();
+  for (const [name, key] of [
+    [{ key: 'team', sort: 'ada' }, ['team', 'ada']],
+    [
+      { key: 'far', database: 5 },
+      { database: 5, name: 'far' },
+    ],
+  ]) {
+    const bytes = [btoa('field'), btoa('value')];
+    await session.answer({ type: 'entry', collection: 'map', action: 'add', bytes, ...name });
+    assert.equal(await db.mapOf(key).get('field'), 'value');
+  }
+});
+
 sessions('writes to other entries do not keep an edit from being saved', async () => {
   const { session } = open();
   const map = db.mapOf('busy');
