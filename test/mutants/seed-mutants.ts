@@ -36,10 +36,9 @@ const withExpiries = ({ operations }: Scenario): boolean =>
   operations.some(({ ttlMs }) => ttlMs !== undefined);
 const withMoves = ({ strikes }: Scenario): boolean =>
   strikes.some(({ kind }) => ['join', 'leave', 'replace', 'set-n', 'weigh'].includes(kind));
-const withFewSteps =
-  (wanted: Scenario['transactions']) =>
-  ({ seed, transactions }: Scenario): boolean =>
-    transactions === wanted && OPERATION_STEPS_MAX.name in knobsOf(seed);
+const withTransactions = ({ hasTransactions }: Scenario): boolean => hasTransactions;
+const withFewSteps = (it: Scenario): boolean =>
+  withTransactions(it) && OPERATION_STEPS_MAX.name in knobsOf(it.seed);
 
 const RECORD = 'src/core/record/record';
 const REPLICA = 'src/node/requests/replica/replica';
@@ -1019,53 +1018,46 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     needs: withTypedKeys,
   },
   {
-    name: 'a transaction joins a batch whatever steps that may take (T10)',
-    changes: [['src/redis/requests/batches', 'steps += stepsBoundOf(command);', '']],
-    invariant: 'transactions are whole',
-    options: CALM,
-    needs: withFewSteps('without feature'),
-  },
-  {
     name: 'a lone transaction stops halfway at a limit (T10)',
     changes: [['src/core/datatypes/operation', 'abortsAtLimit === true', 'false']],
     invariant: 'transactions are whole',
     options: CALM,
-    needs: withFewSteps('with feature'),
+    needs: withFewSteps,
   },
   {
     name: 'an aborted transaction keeps its changes (T10)',
     changes: [['src/core/datatypes/operation', 'draft = new Draft(state, write); at = -1;', '']],
     invariant: 'transactions are whole',
     options: CALM,
-    needs: withFewSteps('with feature'),
+    needs: withFewSteps,
   },
   {
     name: 'a guard that overlooks an earlier change in its round (T13)',
     changes: [['src/core/datatypes/commands/key-version', 'draft.isChanged', 'false']],
     invariant: 'watched keys lose no update',
     options: CALM,
-    needs: (it) => withTypedKeys(it) && it.transactions !== undefined,
+    needs: (it) => withTypedKeys(it) && withTransactions(it),
   },
   {
     name: 'a guard that ignores the version of a strong key (T13)',
     changes: [['src/core/strong/commands', 'strongVersion: this.version', 'strongVersion: 0']],
     invariant: 'watched keys lose no update',
     options: { ...CALM, strong: true },
-    needs: (it) => it.strong === 'founded' && it.transactions !== undefined,
+    needs: (it) => it.strong === 'founded' && withTransactions(it),
   },
   {
     name: 'other keys that do not wait for the guard (T13)',
     changes: [['src/redis/pipeline', 'isAtGate ? 1', 'false ? 1']],
     invariant: 'watched keys lose no update',
     options: CALM,
-    needs: (it) => it.transactions !== undefined,
+    needs: withTransactions,
   },
   {
     name: 'a transaction that is guarded by a forgotten key (T13)',
     changes: [['src/redis/commands/transaction', 'watch?.hasSeveralKeys === true', 'false']],
     invariant: 'watched keys lose no update',
     options: CALM,
-    needs: (it) => it.transactions !== undefined,
+    needs: withTransactions,
   },
 ];
 

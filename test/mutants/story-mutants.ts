@@ -159,6 +159,12 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/features/operations/operations', 'deadline.awaitedMs', 'Infinity']],
     story: ['test/sim/late-client-stories', 'forwards too late'],
   },
+  // The owner aborts such a batch, and its members are resent, so this only wastes work.
+  {
+    name: 'a transaction joins a batch whatever steps that may take (T10)',
+    changes: [['src/redis/requests/batches', 'steps += stepsBoundOf(command);', '']],
+    story: ['test/redis/batches', 'shares no batch with another'],
+  },
   // Seeds send no flush.
   {
     name: 'a flush that other nodes hear of only by its deletes (T14)',

@@ -9,6 +9,7 @@ import { RedisPort, factsOf } from '../../src/redis/redis-port.ts';
 import { World } from '../../src/sim/world/world.ts';
 import { until } from '../sim/cluster.ts';
 import { suite } from '../suite.ts';
+import { portWith } from './mock-port.ts';
 import { encoded, replyParser } from './resp-client.ts';
 
 const test = suite('batches of the Redis port');
@@ -96,6 +97,15 @@ for (const key of ['plain', 'strong']) {
     assert.deepEqual(send([`TTL ${key}`]), [':-1']);
   });
 }
+
+test('a transaction that may search its key shares no batch with another', () => {
+  const { client, asked, texts } = portWith();
+  const move = multi('LREM k 0 a', 'LPUSH k a');
+  client.send('LPUSH k a');
+  client.send(...move, ...move);
+  asked.shift().answer(1n);
+  assert.deepEqual(texts(), ['k: lrem lpush']);
+});
 
 test('a transaction has 10,000 commands for one key', () => {
   const { send, pipelines } = setUp();
