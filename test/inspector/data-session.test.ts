@@ -264,14 +264,14 @@ sessions('writes to other entries do not keep an edit from being saved', async (
   const { session } = open();
   const map = db.mapOf('busy');
   await map.set('edited', 'before');
-  let isSaved = false;
+  const load = { isOn: true };
   const writing = Array.from({ length: 8 }, async (_, writer) => {
-    for (let at = 0; !isSaved; at++) await map.set(`other ${writer}`, String(at));
+    for (let at = 0; load.isOn; at++) await map.set(`other ${writer}`, String(at));
   });
   const edited = { name: btoa('edited'), value: btoa('before') };
   const bytes = [btoa('renamed'), btoa('after')];
   const write = { type: 'entry', key: 'busy', collection: 'map', action: 'add', bytes, edited };
-  await session.answer(write).finally(() => (isSaved = true));
+  await session.answer(write).finally(() => (load.isOn = false));
   await Promise.all(writing);
   assert.deepEqual([await map.get('edited'), await map.get('renamed')], [undefined, 'after']);
 });
