@@ -362,7 +362,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   {
     name: 'a conditional put that does not read R first',
     changes: [['src/node/requests/coordinator/router', '&& onlyIf === undefined', '']],
-    story: ['test/sim/operations', 'a coordinator that has not got the value itself'],
+    story: ['test/sim/operations', 'an orderer that has missed the value'],
   },
   // One node must lack two keys in a row.
   {

@@ -126,6 +126,17 @@ operations('ifAbsent is refused by a coordinator that has not got the value itse
   assert.equal(codeOf(put(2, 'again', { onlyIf: 'absent' })), 'CONDITION_NOT_MET');
 });
 
+operations('ifAbsent is refused by an orderer that has missed the value', () => {
+  const { put, world, recordAt } = cluster(3);
+  const [id] = world.hosts[0].node.ringView.ownersOf(keyOfText('k'));
+  const orderer = world.hosts.indexOf(world.hostOf(id));
+  const heal = world.cutOff([world.hosts[orderer]]);
+  assert.equal(codeOf(put((orderer + 1) % 3, 'there', {}, 30)), 'applied');
+  heal();
+  assert.equal(recordAt(orderer), undefined);
+  assert.equal(codeOf(put(orderer, 'again', { onlyIf: 'absent' })), 'CONDITION_NOT_MET');
+});
+
 operations('a condition that cannot be checked refuses, and writes nothing', () => {
   const { world, put, recordAt } = cluster();
   world.crash(world.hosts[1]!);
