@@ -5,6 +5,7 @@ import { connectOn } from '../../src/client/api/connect.ts';
 import type { Platform } from '../../src/client/api/connect.ts';
 import { nodeMd5 } from '../../src/client/transport/node-socket.ts';
 import { LifeClock } from '../../src/sim/runtime/clock.ts';
+import { decodeServerReply, encodeServerReply } from '../../src/wire/reply-codec.ts';
 import { simulated } from '../client/simulated.ts';
 import type { Simulated } from '../client/simulated.ts';
 import { suite } from '../suite.ts';
@@ -17,10 +18,11 @@ type Coordination = 'server' | 'owner' | 'client';
 const connected = async (
   { world, after }: Simulated,
   coordination: Coordination,
+  eventsOf = (events) => events,
 ): Promise<Client> => {
   const links = world.network.linksOf('app');
   const platform: Platform = {
-    sockets: { dial: (address, events) => links.dial(address, 'client', events) },
+    sockets: { dial: (address, events) => links.dial(address, 'client', eventsOf(events)) },
     clock: new LifeClock(world.clock, 0),
     random: world.random('app'),
     md5: nodeMd5,
@@ -167,11 +169,20 @@ stories('a dead node does not keep a client from those that have recovered', () 
   }, 4),
 );
 
+/** A client that never reads the node's clock sends no begin-by times, like one of 0.8.0. */
+const withoutNodeClock = (events) => ({
+  ...events,
+  received: (frame) => {
+    const { id, reply } = decodeServerReply(frame);
+    events.received(encodeServerReply(id, { ...reply, clockMs: undefined }));
+  },
+});
+
 stories('a write that timed out in a short freeze of its node is not applied afterwards', () =>
   simulated(async (cluster) => {
     const { world, after } = cluster;
     const [frozen] = world.hosts;
-    const db = await connected(cluster, 'server');
+    const db = await connected(cluster, 'server', withoutNodeClock);
     // No other node can apply these writes: they are not hedged, and have different first owners.
     const keys = ['a', 'b', 'c', 'd', 'e', 'f'];
     assert.ok(keys.some((key) => frozen.node.ringView.ownersOf(key)[0] === frozen.id));
