@@ -56,6 +56,8 @@ const TYPED_CONFLICTS_MAX = 3;
 const ROUNDS_MAX = 10;
 /** Longer pauses than those of this round would let newer updates of a strong key always go first. */
 const STRONG_BACKOFF_ROUND = 4;
+/** A `modify` or `expire` with less time than this shortens its pauses in proportion, ms. */
+const FULL_PAUSES_MS = 1000;
 /** An update of a strong key reports each time that it has lost this many more rounds. */
 const STARVED_CONFLICTS = 10;
 
@@ -130,6 +132,8 @@ export class Updater {
     const { key, options, kind } = turn;
     const { clock, random, events } = this.#executor;
     const hasTimeout = options.timeoutMs !== undefined || this.#executor.hasOwnTimeout;
+    const timeMs = kind ? options.deadlineMs - clock.monotonicMs() : Infinity;
+    const pauseShare = Math.min(1, timeMs / FULL_PAUSES_MS);
     let conflicts = 0;
     // A renewal may be repeated even if its refusal has an unknown outcome.
     const isLost = kind === 'expire' ? isUnmet : isConflict;
@@ -155,7 +159,7 @@ export class Updater {
           for (const begin of this.#lineOf(key).waiting) begin();
         }
         if (round >= ROUNDS_MAX || !(kind ? isLost(error) : mayHelp(error, options))) throw error;
-        pauseMs = jitteredMs(random, round);
+        pauseMs = pauseShare * jitteredMs(random, round);
         if (kind && clock.monotonicMs() + pauseMs >= options.deadlineMs) throw error;
       } finally {
         this.#leave(turn);
