@@ -305,6 +305,8 @@ peers('what a node of another cluster needs is not said of this one', async () =
   await eventually('all addresses are known', () =>
     one.status().nodes.every(({ address }) => address !== ''),
   );
+  // Otherwise d1 would report that it waits for d2, in place of the note below.
+  await eventually('d1 is complete', () => one.status().incomplete === 0);
   await two.stop();
   // Its disk is lost, and the list of founders was changed since.
   await using lost = await startNode({

@@ -5,6 +5,7 @@ import { BASELINE, enabledIn } from '../../src/core/ring/features.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { DEFAULT_SITE } from '../../src/core/ring/sites.ts';
 import { decodeCbor } from '../../src/wire/cbor.ts';
+import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { World } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';
 import { clusterOf, until } from './cluster.ts';
@@ -177,10 +178,13 @@ stories(
 
 stories('afterwards a node without the feature cannot join, and both sides say why', () => {
   const c = worldOf([NEW, NEW, OLD, OLD], { founders: 3 });
-  const [a, , last, joiner] = c.world.hosts;
+  const [a, b, last, joiner] = c.world.hosts;
   c.startAll();
+  // A running node might hear of the feature before it is refused, and would then stop.
+  c.world.crash(joiner);
   c.restart(last, NEW);
-  until(c.world, 'it is enabled', () => isEnabled(a));
+  until(c.world, 'it is enabled', () => [a, b, last].every(isEnabled));
+  c.world.start(joiner);
   c.world.clock.advance(3000);
   const join = () => c.admin(a, 'membership.change', { type: 'join', node: 'n4', yes: true });
   const reason = 'this cluster has enabled the feature probe, which needs a newer release';
@@ -231,6 +235,22 @@ stories('the baseline cannot be held back', () => {
   c.startAll();
   for (const { node } of c.world.hosts)
     assert.deepEqual(node.status().features.enabled, BASELINE.toSorted());
+});
+
+stories('founders compare their empty partitions at once, and do not stream each', () => {
+  const { world } = worldOf([NEW, NEW, NEW]);
+  const sent = new Set();
+  world.observe(({ type, frame }) => {
+    if (type === 'frame') for (const message of decodePeerFrame(frame)) sent.add(message.type);
+  });
+  const [late, ...early] = world.hosts;
+  for (const host of early) world.start(host);
+  world.clock.advance(3000);
+  assert.deepEqual([sent.has('roots.ask'), sent.has('compare')], [true, false]);
+  world.start(late);
+  until(world, 'all are complete', () =>
+    world.hosts.every(({ node }) => !node.status().incomplete),
+  );
 });
 
 stories('in a forming cluster, requests wait and name the missing founder', () => {

@@ -230,7 +230,8 @@ for (const afterMs of [1, 3, 5]) {
 
 stories('a delete that misses its quorum until its timeout tells who has it', () =>
   besideOrderer(async ({ cluster, orderer }) => {
-    const db = clientAt(cluster, orderer);
+    // A retry could end in a TIMEOUT, since its answer races with the deadline.
+    const db = cluster.connect(orderer, { coordination: 'server', retriesMax: 0 });
     othersOf(cluster, 'k')[1].clock.pause(1000);
     const error = await db.delete('k', { w: 3, timeoutMs: 500 }).catch((thrown) => thrown);
     assert.deepEqual([error.code, error.outcome], ['QUORUM_NOT_MET', 'unknown']);

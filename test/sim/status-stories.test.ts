@@ -89,7 +89,8 @@ stories('a founder that dies before the others have compared is said to block re
     const world = new World({ seed, nodes: 3, digest: nodeDigest });
     const [first, second, third] = world.hosts;
     for (const host of world.hosts) world.start(host);
-    until(world, 'the founders have met', () => world.hosts.some(rebuildNoteOf), 5000, 1);
+    const haveMet = ({ node }) => node.status().notesByCode['cluster-forming'] === undefined;
+    until(world, 'the founders have met', () => world.hosts.some(haveMet), 5000, 1);
     world.crash(third);
     world.clock.advance(20_000);
     const notes = () => [first, second].flatMap((host) => rebuildNoteOf(host) ?? []);

@@ -1,4 +1,5 @@
 /** Builds the components shared by the capabilities that move data in the background. */
+import { STREAMS } from '../../core/ring/features.ts';
 import { CatchUp } from '../repair/anti-entropy/catch-up.ts';
 import { SegmentFetches } from '../repair/segments/segment-fetches.ts';
 import { Pulls } from '../repair/streaming/pulls.ts';
@@ -19,7 +20,7 @@ type Dependencies = Pick<
   RuntimeComponents,
   'self' | 'config' | 'clock' | 'digest' | 'trace' | 'state' | 'tell'
 > &
-  Pick<ClusterComponents, 'map' | 'ring' | 'movePause' | 'phases' | 'peers'> &
+  Pick<ClusterComponents, 'map' | 'ring' | 'features' | 'movePause' | 'phases' | 'peers'> &
   Pick<StorageComponents, 'store'> &
   Pick<
     RequestComponents,
@@ -27,7 +28,7 @@ type Dependencies = Pick<
   >;
 
 export const composeRepair = (dependencies: Dependencies): RepairComponents => {
-  const { self, config, clock, tell, map, ring, movePause } = dependencies;
+  const { self, config, clock, tell, map, ring, features, movePause } = dependencies;
   const { store, admission, completeness } = dependencies;
   const rebuild = new Rebuild({
     self,
@@ -38,6 +39,7 @@ export const composeRepair = (dependencies: Dependencies): RepairComponents => {
     completeness,
     defaultW: config.defaultW,
     movesArePaused: () => movePause.isPaused,
+    hasFormed: () => features.enabled.includes(STREAMS),
     filled: (partitions) => map.stepIn(partitions),
   });
   return {
