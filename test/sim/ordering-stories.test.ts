@@ -239,6 +239,20 @@ stories('a delete that misses its quorum until its timeout tells who has it', ()
   }),
 );
 
+stories('a modify with a short timeout still has time to lose four races', () =>
+  besideOrderer(async ({ clients: [db, rival] }) => {
+    for (const key of ['a', 'b', 'c', 'd', 'e']) {
+      let tries = 0;
+      const change = async () => {
+        if (++tries <= 4) await rival.set(key, `rival ${tries}`);
+        return 'mine';
+      };
+      await db.modify(key, change, { timeoutMs: 300 });
+      assert.deepEqual([tries, (await db.get(key)).text()], [5, 'mine']);
+    }
+  }),
+);
+
 stories('a delete succeeds although replicas take over a second to answer', () =>
   besideOrderer(async ({ cluster, clients: [db] }) => {
     cluster.world.network.faults.delayMs = [550, 551];
