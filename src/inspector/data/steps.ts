@@ -100,6 +100,16 @@ const isAnswer = (said: InspectionRecord, heard: InspectionRecord): boolean =>
   (typeof heard.facts['durable'] !== 'boolean' ||
     heard.facts['durable'] === said.facts?.['durable']);
 
+/** A put that has its quorum ends once each replica has acknowledged, and records no second ack. */
+const isSurplusAck = (said: InspectionRecord, records: readonly InspectionRecord[]): boolean => {
+  if (said.what !== 'written' || said.facts?.['durable'] !== true) return false;
+  const coordinator = records.filter(({ node }) => node === said.peer);
+  return (
+    coordinator.some(({ what, facts }) => what === 'reply' && facts?.['outcome'] === 'applied') &&
+    coordinator.some(({ what, facts }) => what === 'replica.acked' && facts?.['node'] === said.node)
+  );
+};
+
 /** Whether the records of a request include its start, on the node that its client asked. */
 export const hasBeginning = (records: readonly InspectionRecord[]): boolean =>
   records.some(({ type, node, cause }) => type === 'born' && cause?.startsWith(`${node}.`));
@@ -176,7 +186,8 @@ export const stepsOf = (
         what !== 'list' && what !== 'read rows' && (what !== 'written' || !unawaited.has(node));
       // A round ends with its majority, and does not record the later votes.
       const isLateVote = actor === 'replica' && what.startsWith('strong.');
-      const lost = over && isTold && !isLateVote && tellers.has(peer);
+      const lost =
+        over && isTold && !isLateVote && tellers.has(peer) && !isSurplusAck(record, records);
       const certainty = heard !== undefined ? 'known' : lost ? 'lost' : 'assumed';
       const kind = ANSWERS[what] === undefined ? 'arrow' : 'reply-arrow';
       steps.push({

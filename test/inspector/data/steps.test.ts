@@ -111,6 +111,22 @@ steps('a read repair arrives, and nobody waits for its answer', () => {
   assert.equal(certaintyOf('written', story, ['n1']), 'assumed');
 });
 
+steps('a put that has its quorum does not wait for a replica to acknowledge again', () => {
+  const [buffered, durable] = [{ durable: false }, { durable: true }];
+  const story = (outcome: string, acknowledging: string) => [
+    record('n1', 'born', 'put'),
+    record('n1', 'event', 'replica.acked', { facts: { node: acknowledging, ...buffered } }),
+    record('n1', 'sent', 'sync', { peer: 'n2' }),
+    record('n1', 'did', 'reply', { facts: { outcome } }),
+    record('n1', 'ended', 'done'),
+    record('n2', 'heard', 'sync', { peer: 'n1' }),
+    record('n2', 'sent', 'written', { peer: 'n1', facts: durable }),
+  ];
+  assert.equal(certaintyOf('written · durable', story('applied', 'n2'), ['n1']), 'assumed');
+  assert.equal(certaintyOf('written · durable', story('applied', 'n3'), ['n1']), 'lost');
+  assert.equal(certaintyOf('written · durable', story('unknown', 'n2'), ['n1']), 'lost');
+});
+
 steps('a repeated message shifts no clock, and a skewed clock is corrected', () => {
   for (const skewMs of [0, 60_000, -60_000]) {
     const durable = { durable: true };
