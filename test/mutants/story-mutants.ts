@@ -787,12 +787,12 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   {
     name: 'a previous orderer that does not pass writes on (D9)',
     changes: [['src/node/requests/ordering/handovers', 'return mayPass &&', 'return false &&']],
-    story: ['test/sim/handover-stories', 'no number twice in a leave'],
+    story: ['test/sim/handover-stories', 'by the previous ring is passed on'],
   },
   {
     name: 'conditional puts that do not wait for a handover (D9)',
     changes: [['src/node/requests/coordinator/ordered-puts', 'isHere && isServing &&', 'false &&']],
-    story: ['test/sim/handover-stories', 'a condition has one winner in a join'],
+    story: ['test/sim/handover-stories', 'learns of the join late'],
   },
   {
     name: 'a touch of a session that is skipped for a read during a write',

@@ -19,6 +19,21 @@ const stories = suite('handovers in a join or leave');
 const COUNTERS = { keys: 32, everyMs: 1, kinds: [['INCR']] };
 const JITTER = { fault: jitter, partitions: 16 };
 
+/** The first node hears its peers only every 100 ms, so it learns of a new ring late. */
+const lag = ({ world: { network, hosts, clock } }) => {
+  const [late, ...peers] = hosts;
+  const hold = () => {
+    for (const { name } of peers) network.clog(name, late.name);
+    clock.schedule(deliver, 95);
+  };
+  const deliver = () => {
+    for (const { name } of peers) network.unclog(name, late.name);
+    clock.schedule(hold, 5);
+  };
+  hold();
+};
+const LAG = { fault: lag, partitions: 16 };
+
 /** Returns the calls that raced during `event`, and how many handovers were asked for. */
 const during = async (event, how, { founders = 4, fault = () => {}, ...options } = {}) => {
   const cluster = orderedCluster({ nodes: founders + 1, founders, partitions: 8, ...options });
@@ -89,6 +104,16 @@ for (const event of ['join', 'leave']) {
     });
   }
 }
+
+stories('a write that is sent by the previous ring is passed on', async () => {
+  const how = { ...COUNTERS, everyMs: 2, coordination: 'server' };
+  assertLinearizable((await during('leave', how, LAG)).calls);
+});
+
+stories('a condition waits for a previous orderer that learns of the join late', async () => {
+  const how = { ...CLAIMS, everyMs: 2, coordination: 'server' };
+  assertLinearizable((await during('join', how, LAG)).calls);
+});
 
 stories('nothing is handed over while the site has a node of 0.8.0', async () => {
   const { calls, asks } = await during('join', { everyMs: 5 }, { old: 2 });

@@ -93,12 +93,14 @@ const REGISTER = {
  */
 export const startRaces = (
   cluster,
-  { keys = 24, everyMs = 25, kinds = KINDS_OF_KEY, options = {} } = {},
+  { keys = 24, everyMs = 25, kinds = KINDS_OF_KEY, options = {}, coordination } = {},
 ) => {
   const { world } = cluster;
   const random = world.random('races');
   const members = membersOf(world);
-  const clients = [0, 1, 2].map((at) => cluster.connect(members[at % members.length]));
+  const clients = [0, 1, 2].map((at) =>
+    cluster.connect(members[at % members.length], coordination && { coordination }),
+  );
   const calls = [];
   const stopping = new AbortController();
   let written = 0;
