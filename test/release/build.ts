@@ -20,6 +20,7 @@ export const RELEASES = [
   '24e217a7',
   'd71fb04f',
   '9867e283',
+  'f57984e1',
 ];
 
 export const releasesFrom = (first) => RELEASES.slice(RELEASES.indexOf(first));

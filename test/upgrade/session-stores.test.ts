@@ -53,7 +53,7 @@ stores(
     writeFileSync(join(scratch, 'package.json'), '{"private": true}');
     const flags = ['--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
     execFileSync('npm', ['install', ...flags, ...PACKAGES], { cwd: scratch, stdio: 'inherit' });
-    const older = await buildRelease(SUPPORTED.at(-1));
+    const older = await buildRelease(SUPPORTED[0]);
     const body = async ({ urls }) => {
       const [ahead, behind, far, old] = await Promise.all([
         appOf(today, urls[0], 200),
