@@ -13,7 +13,7 @@ const test = suite('the soak');
 const BENCH = fileURLToPath(new URL('../../bench/main.js', import.meta.url));
 
 const startSoak = async (env = {}) => {
-  const args = [BENCH, 'soak', '--minutes=0.25', '--keys=100', '--no-restarts'];
+  const args = [BENCH, 'soak', '--minutes=0.5', '--keys=100', '--no-restarts'];
   const child = spawn(process.execPath, args, { env: { ...process.env, ...env } });
   const closed = once(child, 'close');
   let [stdout, stderr] = ['', ''];
@@ -35,13 +35,17 @@ const startSoak = async (env = {}) => {
 test.onLinux('it reads /proc')('fails if acknowledged writes disappear', async () => {
   await using soak = await startSoak();
   await using db = connect(soak.addresses);
-  const sessions = Array.from({ length: 10 }, (_, i) => `session:${i}`);
-  await eventually('ten logins', async () => (await db.get(sessions.at(-1))).text() !== undefined);
-  await Promise.all(sessions.map((key) => db.delete(key)));
+  // On a busy host, any one login can time out.
+  const sessions = new Set();
+  await eventually('ten logins', async () => {
+    for await (const key of db.scan({ prefix: 'session:' })) sessions.add(key);
+    return sessions.size >= 10;
+  });
+  await Promise.all([...sessions].map((key) => db.delete(key)));
   await db.increment('total:0', -1000);
   await db.increment('strong:orders', -1000);
   assert.equal(await soak.exitCode(), 1, soak.stderr());
-  assert.match(soak.stderr(), /FAILED: session:\d: the acknowledged .* is lost; found nothing/);
+  assert.match(soak.stderr(), /FAILED: session:\d+: the acknowledged .* is lost; found nothing/);
   assert.match(soak.stderr(), /FAILED: total:0 is -\d+, though \d+ were counted/);
   assert.match(soak.stderr(), /FAILED: strong:orders is -\d+, though \d+ were counted/);
 });
