@@ -128,4 +128,13 @@ tidy('no test file forgets to run its suite, or takes one that can pass without 
   );
 });
 
+tidy('properties are checked through the suite, which waits for their results', () => {
+  const direct = /\bfc\.(?:assert|check)\(|\b(?:assert|check)\b[^;]*\} from 'fast-check'/;
+  const tests = under('test').filter((file) => !/^test\/(?:suite|tidy\.test)\.ts$/.test(file));
+  assert.deepEqual(
+    tests.filter((file) => direct.test(read(file))),
+    [],
+  );
+});
+
 tidy.run();

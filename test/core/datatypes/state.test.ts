@@ -5,7 +5,7 @@ import { applyOperations } from '../../../src/core/datatypes/operation.ts';
 import { decodeState, encodeState } from '../../../src/core/datatypes/state-bytes.ts';
 import { mergeStates } from '../../../src/core/datatypes/state-merge.ts';
 import { EMPTY_STATE } from '../../../src/core/datatypes/state.ts';
-import { suite } from '../../suite.ts';
+import { assertProperty, suite } from '../../suite.ts';
 
 const states = suite('typed states');
 
@@ -154,7 +154,7 @@ const three = fc
   });
 
 const holds = (name, arbitrary, check) =>
-  states(name, () => fc.assert(fc.property(arbitrary, check), { numRuns: 600 }));
+  states(name, () => assertProperty(fc.property(arbitrary, check), { numRuns: 600 }));
 
 holds('the merge is commutative', three, ([a, b]) =>
   assert.deepEqual(mergeStates(a, b), mergeStates(b, a)),
