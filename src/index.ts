@@ -1,5 +1,6 @@
 /** `coterie`: a node inside any Node.js program. The steps of its start are in `src/server`. */
 import { once } from './adapters/once.ts';
+import { runtimeRefusal } from './adapters/runtime-version.ts';
 import type { Client } from './client/api/client.ts';
 import type { LocalClientOptions } from './client/calls/options.ts';
 import type { NodeId } from './core/base/ids.ts';
@@ -69,11 +70,14 @@ export type RunningNode = {
 /**
  * Starts a node. Without `bootstrap` and `seeds`, an empty `dataDir` founds a cluster of this one
  * node. Throws RangeError for invalid options, DataDirectoryError if the directory stays in use or
- * belongs to another node or cluster, and the system's error if it cannot listen on the address.
+ * belongs to another node or cluster, the system's error if it cannot listen on the address, and
+ * Error on a Node.js older than 26.
  */
 export const startNode: StartNode<RunningNode> = async (
   given: NodeOptions | TemporaryNodeOptions,
 ): Promise<RunningNode> => {
+  const refusal = runtimeRefusal();
+  if (refusal !== undefined) throw new Error(refusal);
   if (given.temporary === true) return startTemporary(given, startNode);
   const plan = planStart(given);
   const { options, claim, credentials, redisAddress } = plan;

@@ -3,7 +3,7 @@ import type { fill } from '../scale/fill.ts';
 import { answerQuestions } from '../support/worker.ts';
 
 export type Filling = {
-  /** The URL of a build's `bench/scale/fill.js`. */
+  /** The URL of a build's `bench/scale/fill.ts`. */
   readonly module: string;
   readonly args: Parameters<typeof fill>;
 };
