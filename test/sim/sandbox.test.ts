@@ -11,6 +11,8 @@ const LEAKS: readonly (readonly [string, () => unknown])[] = [
   ['setImmediate', () => setImmediate(() => undefined)],
   ['Date.now', () => Date.now()],
   ['new Date()', () => new Date()],
+  ['Temporal.Now.instant', () => Temporal.Now.instant()],
+  ['Temporal.Now.plainDateISO', () => Temporal.Now.plainDateISO()],
   ['Math.random', () => Math.random()],
   ['performance.now', () => performance.now()],
   ['crypto.getRandomValues', () => crypto.getRandomValues(new Uint8Array(1))],
