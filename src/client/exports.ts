@@ -59,6 +59,7 @@ export type { Range, Row } from './api/ranges.ts';
 export type { Entries, SetManyError } from './api/set-many.ts';
 export { sortKey, sortKeyParts } from './datatypes/sort-keys.ts';
 export type { SortKeyPart } from './datatypes/sort-keys.ts';
+export type { Ttl } from './datatypes/temporal.ts';
 export type { TypedClient, TypedRow, TypedValues } from './api/typed.ts';
 export type { Values } from './calls/values.ts';
 export type { GroupChange, WatchedValues } from './api/watches.ts';

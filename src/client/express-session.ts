@@ -28,6 +28,8 @@ import type { Loaded } from './session-logouts.ts';
 import { codec, keptTimes, sessionIn } from './stored-session.ts';
 import type { SessionData, Stored } from './stored-session.ts';
 import { textKeyBatches } from './text-keys.ts';
+import { inMs } from './datatypes/temporal.ts';
+import type { Ttl } from './datatypes/temporal.ts';
 
 /** The part of express-session used here. */
 export type SessionModule<S extends object = object> = { readonly Store: abstract new () => S };
@@ -37,10 +39,10 @@ export type SessionStoreOptions = {
   /** Prefix of each session's key; default `session:`. */
   readonly prefix?: string | undefined;
   /**
-   * Lifetime of sessions whose cookie lasts until the browser is closed, ms. Default: one day, also
-   * for 0, null, NaN and negative numbers.
+   * The TTL of sessions whose cookie lasts until the browser is closed, in ms or as a `Duration`.
+   * Default: one day, also for 0, null, NaN and negative values.
    */
-  readonly ttlMs?: number | undefined;
+  readonly ttlMs?: Ttl | undefined;
   /**
    * A touch is skipped if it would add less than this, ms, and less than a hundredth of the
    * session's lifetime. Default: a minute. With 0, every touch writes.
@@ -125,11 +127,12 @@ const storeOn = ({ Store }: SessionModule): StoreClass<object> =>
 
     constructor(
       client: Client,
-      { prefix = 'session:', ttlMs, touchAfterMs = TOUCH_AFTER_MS }: SessionStoreOptions = {},
+      { prefix = 'session:', ttlMs: ttl, touchAfterMs = TOUCH_AFTER_MS }: SessionStoreOptions = {},
     ) {
       super();
       this.#client = client;
       this.#prefix = prefix;
+      const ttlMs = inMs(ttl);
       this.#ttlMs = !ttlMs || ttlMs <= 0 ? DAY_MS : ttlMs;
       this.#touchAfterMs = touchAfterMs;
     }

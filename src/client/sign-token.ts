@@ -8,6 +8,8 @@ import { DEFAULT_AUDIENCE } from '../core/access/issuers.ts';
 import { CoterieError } from '../core/base/errors.ts';
 import { checkSignOptions } from './calls/option-checks.ts';
 import { nodeClock } from './transport/node-socket.ts';
+import { inMs } from './datatypes/temporal.ts';
+import type { Ttl } from './datatypes/temporal.ts';
 
 export type SignOptions = {
   /** This is the PEM text of a private key of Ed25519 or P-256. */
@@ -19,7 +21,7 @@ export type SignOptions = {
   /** Roles look like `write:user:42:` or `read:room:7:`. Each prefix ends with `:` or `/`. */
   readonly roles: readonly string[];
   /** The token lasts this long: at least 1,000 ms, and five minutes by default. */
-  readonly ttlMs?: number | undefined;
+  readonly ttlMs?: Ttl | undefined;
   /** The audience is `coterie` by default. */
   readonly audience?: string | undefined;
 };
@@ -45,17 +47,18 @@ const encoded = (part: object): string => Buffer.from(JSON.stringify(part)).toSt
 /** Returns a JWT. Throws CoterieError BAD_ARGUMENT. */
 export const signToken = (options: SignOptions): string => {
   const { privateKey = null, issuer = null, subject = null, roles = null } = options ?? {};
+  const ttlMs = inMs(options?.ttlMs);
   // A missing option is passed as null, since the check skips undefined ones.
-  checkSignOptions({ ...options, privateKey, issuer, subject, roles });
+  checkSignOptions({ ...options, privateKey, issuer, subject, roles, ttlMs });
   const open = options.roles.find((role) => !CLOSED_ROLE.test(role));
   if (open !== undefined) {
     throw refusal(
       `a role must look like read:PREFIX or write:PREFIX, found ${JSON.stringify(open)}. End the prefix with : or /, since user:4 would also cover user:42.`,
     );
   }
-  const { ttlMs = TTL_MS, audience = DEFAULT_AUDIENCE } = options;
+  const { audience = DEFAULT_AUDIENCE } = options;
   const nowMs = nodeClock.wallMs();
-  const [iat, exp] = [Math.floor(nowMs / 1000), Math.ceil((nowMs + ttlMs) / 1000)];
+  const [iat, exp] = [Math.floor(nowMs / 1000), Math.ceil((nowMs + (ttlMs ?? TTL_MS)) / 1000)];
   const payload = { iss: issuer, sub: subject, aud: audience, iat, exp, roles };
   const claims = claimsOf(payload);
   if (typeof claims === 'string') throw refusal(claims);

@@ -91,6 +91,7 @@ import { mapped } from './watch-loop.ts';
 import { watchGroup, watchKey } from './watches.ts';
 import type { GroupChange, WatchedValues } from './watches.ts';
 import { Writer } from './writer.ts';
+import type { Ttl } from '../datatypes/temporal.ts';
 
 export type { ClientParts } from './executor.ts';
 export type { ContextInput, KeyInput, KeyPart, ValueInput } from '../calls/inputs.ts';
@@ -325,7 +326,7 @@ export class Client {
    * key. Only a value that a put wrote is put again, which may undo a concurrent delete, and
    * refuses siblings that differ (TOO_MANY_SIBLINGS).
    */
-  async expire(key: KeyInput, ttlMs: number, options: ExpireOptions = {}): Promise<boolean> {
+  async expire(key: KeyInput, ttlMs: Ttl, options: ExpireOptions = {}): Promise<boolean> {
     const name = keyOf(key);
     return this.#traced('expire', name, () => expire(this[INTERNALS], name, ttlMs, options));
   }

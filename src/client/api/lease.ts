@@ -24,6 +24,7 @@ import { LeaseQueue, WAIT_BACKOFF } from './lease-queue.ts';
 import { pause } from './pause.ts';
 import { isConflict } from './requests.ts';
 import { mayPass } from './watch-loop.ts';
+import { inMs } from '../datatypes/temporal.ts';
 
 export type Lease = {
   /** A fencing token: it is greater than that of every earlier holder of this key. */
@@ -67,9 +68,10 @@ export const acquireLease = async (
   key: Key,
   options: LeaseOptions,
 ): Promise<Lease> => {
+  const ttlMs = inMs(options?.ttlMs);
   // A missing `ttlMs` is passed as null, since the check skips undefined options.
-  checkLeaseOptions({ ...options, ttlMs: options?.ttlMs ?? null });
-  const { ttlMs, timeoutMs = Infinity, signal, traceparent } = options;
+  checkLeaseOptions({ ...options, ttlMs: ttlMs ?? null });
+  const { timeoutMs = Infinity, signal, traceparent } = options;
   const { executor, leaseQueues } = internals;
   const { clock, random } = executor;
   const deadlineMs = clock.monotonicMs() + timeoutMs;

@@ -3,7 +3,7 @@ import { CoterieError } from '../../core/base/errors.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { GetRequest, PutRequest } from '../../wire/client-messages.ts';
 import { badArgument, uintOf } from '../../wire/fields.ts';
-import { checkTtlMs } from '../calls/option-checks.ts';
+import { checkedTtlMs } from '../calls/option-checks.ts';
 import type { GetOptions, PutOptions } from '../calls/options.ts';
 import type { Values } from '../calls/values.ts';
 import type { Answered } from '../transport/operation.ts';
@@ -71,12 +71,12 @@ export const keepingExpiryOf = ({ state, expiresAtMs }: Values): KeptExpiry =>
 
 /** When a put counts as written, and when it expires. Nodes refuse fractions, as `mtimeMs` has. */
 export const timesOf = (
-  { writtenAtMs, ttlMs, keptExpiry }: PutOptions & KeptExpiry,
+  { writtenAtMs, ttlMs: ttl, keptExpiry }: PutOptions & KeptExpiry,
   nowMs: number,
 ): Pick<PutRequest, 'writtenAt' | 'expiresAt' | 'ttlMs'> => {
   const writtenAt = uintOf(Math.floor(writtenAtMs ?? nowMs));
   if (writtenAt === undefined) throw badArgument('writtenAtMs', 'ms since 1970', writtenAtMs);
-  if (ttlMs !== undefined) checkTtlMs(ttlMs);
+  const ttlMs = ttl === undefined ? undefined : checkedTtlMs(ttl);
   if (keptExpiry !== undefined || ttlMs === undefined) return { writtenAt, expiresAt: keptExpiry };
   if (ttlMs === Infinity) return { writtenAt, expiresAt: 'never' };
   return { writtenAt, expiresAt: nowMs + ttlMs, ttlMs };

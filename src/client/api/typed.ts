@@ -41,6 +41,7 @@ import { setMany } from './set-many.ts';
 import type { Entries } from './set-many.ts';
 import { mapped } from './watch-loop.ts';
 import type { GroupChange, WatchedValues } from './watches.ts';
+import type { Ttl } from '../datatypes/temporal.ts';
 
 /** The fields of what a get returns, with all siblings decoded. */
 export type TypedValues<T> = Pick<
@@ -83,7 +84,7 @@ export type BytesClient = {
   getMany(keys: readonly KeyInput[], options: GetOptions): AsyncIterableIterator<GotOne>;
   set(key: KeyInput, value: ValueInput, options: SetOptions): Promise<void>;
   setIfAbsent(key: KeyInput, value: ValueInput, options: SetOptions): Promise<boolean>;
-  expire(key: KeyInput, ttlMs: number, options: ExpireOptions): Promise<boolean>;
+  expire(key: KeyInput, ttlMs: Ttl, options: ExpireOptions): Promise<boolean>;
   modify(
     key: KeyInput,
     change: Modification<Uint8Array>,
@@ -201,7 +202,7 @@ export class TypedClient<T> {
     return this.#client.setIfAbsent(key, this.#codec.encode(value), options);
   }
 
-  async expire(key: KeyInput, ttlMs: number, options: ExpireOptions = {}): Promise<boolean> {
+  async expire(key: KeyInput, ttlMs: Ttl, options: ExpireOptions = {}): Promise<boolean> {
     return this.#client.expire(key, ttlMs, options);
   }
 

@@ -6,7 +6,8 @@ import { badArgument } from '../../wire/fields.ts';
 import { commandsOf } from '../../wire/operation-codec.ts';
 import { bytesOf } from './inputs.ts';
 import type { ValueInput } from './inputs.ts';
-import { checkTtlMs } from './option-checks.ts';
+import { checkedTtlMs } from './option-checks.ts';
+import type { Ttl } from '../datatypes/temporal.ts';
 
 export type { Result };
 
@@ -74,8 +75,8 @@ const A_DAY_MS = 86_400_000;
  * Returns the commands that set a TTL. For Infinity they set an expiry and then remove it, since
  * only that exempts a key from its prefix's default TTL. Throws CoterieError BAD_ARGUMENT.
  */
-export const expiring = (ttlMs: number, renew: boolean): readonly CommandInput[] => {
-  checkTtlMs(ttlMs);
+export const expiring = (ttl: Ttl, renew: boolean): readonly CommandInput[] => {
+  const ttlMs = checkedTtlMs(ttl);
   if (ttlMs === Infinity) return [['pexpire', A_DAY_MS], ['persist']];
   return [renew ? ['pexpire', ttlMs] : ['pexpire', ttlMs, 'nx']];
 };
@@ -83,11 +84,11 @@ export const expiring = (ttlMs: number, renew: boolean): readonly CommandInput[]
 /** Returns the commands that set a string with its TTL, and with these options of SET. */
 export const setting = (
   value: Uint8Array,
-  ttlMs: number | undefined,
+  ttl: Ttl | undefined,
   options: readonly ValueInput[] = [],
 ): OperateRequest['commands'] => {
   const set: CommandInput = ['set', value, ...options];
-  if (ttlMs === undefined) return checkedCommands([set]);
-  const expiry = expiring(ttlMs, true);
-  return checkedCommands(ttlMs === Infinity ? [set, ...expiry] : [[...set, 'px', ttlMs]]);
+  if (ttl === undefined) return checkedCommands([set]);
+  if (ttl === Infinity) return checkedCommands([set, ...expiring(ttl, true)]);
+  return checkedCommands([[...set, 'px', checkedTtlMs(ttl)]]);
 };

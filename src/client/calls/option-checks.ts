@@ -6,6 +6,8 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { isBytes } from '../../core/base/realms.ts';
 import { badArgument } from '../../wire/fields.ts';
 import type { Codec } from '../datatypes/codecs.ts';
+import { inMs } from '../datatypes/temporal.ts';
+import type { Ttl } from '../datatypes/temporal.ts';
 import { SORT_KEY } from './inputs.ts';
 import type {
   ClientOptions,
@@ -255,8 +257,9 @@ export const checkEntry = (entry: WriteOptions): void => {
 /** Ends before the last date that exists, in the year 275760. */
 const TTL_MS_MAX = 8e15;
 
-/** Throws CoterieError BAD_ARGUMENT unless `ttlMs` is a lifetime or `Infinity`. */
-export const checkTtlMs = (ttlMs: number): void => {
-  if (ttlMs === Infinity || (Number.isInteger(ttlMs) && ttlMs > 0 && ttlMs <= TTL_MS_MAX)) return;
-  throw badArgument('ttlMs', 'a positive whole number of milliseconds, at most 8e15', ttlMs);
+/** Returns `ttl` in ms. Throws CoterieError BAD_ARGUMENT unless it is a TTL or `Infinity`. */
+export const checkedTtlMs = (ttl: Ttl): number => {
+  const ms = inMs(ttl);
+  if (ms === Infinity || (Number.isInteger(ms) && ms > 0 && ms <= TTL_MS_MAX)) return ms;
+  throw badArgument('ttlMs', 'a positive whole number of milliseconds, at most 8e15', ms);
 };

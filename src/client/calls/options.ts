@@ -1,6 +1,7 @@
 /** The options of operations, and the result of a write. */
 import type { FetchToken } from '../transport/tokens.ts';
 import type { ContextInput, KeyPart, ValueInput } from './inputs.ts';
+import type { Ttl } from '../datatypes/temporal.ts';
 
 export type OperationOptions = {
   /** Deadline of the whole operation, retries included, 1–600,000 ms. */
@@ -51,8 +52,8 @@ export type PutOptions = OperationOptions &
      * is far off. At most an hour ahead; a put dated back by more than 10 minutes cannot be retried.
      */
     readonly writtenAtMs?: number | undefined;
-    /** Lifetime of the value once sent, ms; `Infinity`: for ever, whatever the key's prefix says. */
-    readonly ttlMs?: number | undefined;
+    /** The value's TTL, in ms or as a `Duration`. `Infinity` overrides the default of its prefix. */
+    readonly ttlMs?: Ttl | undefined;
     /** Refuse (CONDITION_NOT_MET) if there is a value. Two may succeed, unless the key is strong. */
     readonly ifAbsent?: boolean | undefined;
     /** Refuse (CONDITION_NOT_MET) if there is something `context` has not seen. Likewise. */
@@ -118,16 +119,16 @@ export type ExpireOptions = Omit<OperateOptions, 'stopsAtError'>;
 /** Of each operation on a counter or a collection. */
 export type HandleOptions = Omit<OperateOptions, 'stopsAtError'> & {
   /**
-   * A change gives the key this lifetime, ms, unless it has one. `Infinity`: a change takes the
-   * expiry away, whatever the key's prefix says.
+   * A change gives the key this TTL, in ms or as a `Duration`, unless it has one. With `Infinity`, a
+   * change removes the TTL, whatever the default of the key's prefix.
    */
-  readonly ttlMs?: number | undefined;
+  readonly ttlMs?: Ttl | undefined;
   /** Each change starts `ttlMs` anew. */
   readonly renew?: boolean | undefined;
 };
 export type LeaseOptions = Pick<OperationOptions, 'traceparent'> & {
   /** How long the lock outlasts a holder that has stopped renewing it, 100 ms to a day. */
-  readonly ttlMs: number;
+  readonly ttlMs: Ttl;
   /** How long to wait for another holder or for the nodes, ms; 0 tries once. Default: for ever. */
   readonly timeoutMs?: number | undefined;
   /** Ends the wait. It has no effect on a lease that is held. */

@@ -10,6 +10,8 @@ import { strictUtf8, utf8 } from '../../core/base/bytes.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import { isDate } from '../../core/base/realms.ts';
 import { badArgument } from '../../wire/fields.ts';
+import { isExactTime } from './temporal.ts';
+import type { ExactTime } from './temporal.ts';
 
 export type SortKeyPart = number | Date | string;
 
@@ -17,9 +19,14 @@ const [NUMBER, DATE, TEXT] = [1, 2, 3];
 const NUMBER_BYTES = 8;
 const SIGN = 0x80;
 
-/** Throws CoterieError BAD_ARGUMENT for NaN, an invalid date, or a part of another type. */
-export const sortKey = (...parts: readonly SortKeyPart[]): Uint8Array =>
-  Uint8Array.from(parts.flatMap(bytesOf));
+/**
+ * An `Instant` or `ZonedDateTime` counts as a `Date`, rounded down to milliseconds. Throws
+ * CoterieError BAD_ARGUMENT for NaN, an invalid date, or a part of another type.
+ */
+export const sortKey = (...parts: readonly (SortKeyPart | ExactTime)[]): Uint8Array =>
+  Uint8Array.from(
+    parts.flatMap((part) => bytesOf(isExactTime(part) ? new Date(part.epochMilliseconds) : part)),
+  );
 
 const bytesOf = (part: SortKeyPart): readonly number[] => {
   if (typeof part === 'string' && !/\p{Cs}/u.test(part)) {

@@ -21,6 +21,7 @@ import type { Values } from '../calls/values.ts';
 import { decoding, text } from '../datatypes/codecs.ts';
 import type { Codec } from '../datatypes/codecs.ts';
 import type { KeyAccess } from './key-access.ts';
+import type { Ttl } from '../datatypes/temporal.ts';
 
 /** The type of the result of an increment by `By`. */
 export type Total<By> = By extends bigint ? bigint : number;
@@ -76,7 +77,7 @@ export abstract class Handle<Whole, Item> {
   }
 
   /** Lets the key expire in `ttlMs`; with `Infinity`, never. Resolves to whether there is a key. */
-  async expire(ttlMs: number): Promise<boolean> {
+  async expire(ttlMs: Ttl): Promise<boolean> {
     return (await this.#run(expiring(ttlMs, true))) === 1n;
   }
 

@@ -26,7 +26,7 @@ export const decoded = (text: unknown, what: string): Uint8Array => {
   try {
     if (typeof text === 'string') return bytesOfBase64(text);
   } catch {
-    // The message of atob does not say which field is meant.
+    // The decoder's message does not say which field is meant.
   }
   throw badArgument(what, 'base64', text);
 };
