@@ -1,8 +1,8 @@
 /**
- * Caches of the published Keyv beside each other and beside an application's own keys. It is a
- * program of its own, because Keyv 6 needs a newer Node than the tests may run on.
+ * Caches of the published Keyv beside each other and beside an application's own keys.
+ * `adapters.test.ts` installs both releases, and runs this suite:
  *
- *   node keyv-caches.js FOLDER-WITH-PACKAGES NODE-URL
+ *   node keyv-caches.ts FOLDER-WITH-PACKAGES NODE-URL
  */
 import * as assert from 'node:assert/strict';
 import { createRequire } from 'node:module';

@@ -34,7 +34,7 @@ pm2('two reloads of three workers fail no request', () =>
       join(cwd, 'app.mjs'),
       program.replaceAll(/\b[78]40(\d)\b/g, (_, at) => ports[at]),
     );
-    await run('npm install --ignore-scripts --no-audit --no-fund pm2@7.0.4');
+    await run('npm install --ignore-scripts --no-audit --no-fund pm2@7.1.5');
     linkCoterie(cwd);
     const visit = () =>
       new Promise((resolve, reject) => {

@@ -26,8 +26,8 @@ const PACKAGES = [
   'socket.io@4.8.4',
   'socket.io-client@4.8.4',
   '@socket.io/redis-adapter@8.3.0',
-  'graphql@16.11.0',
-  'graphql-subscriptions@3.0.0',
+  'graphql@17.2.0',
+  'graphql-subscriptions@3.1.0',
   'graphql-redis-subscriptions@2.7.0',
 ];
 
