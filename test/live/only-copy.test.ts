@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { eventually } from '../eventually.ts';
 import { connect, startNode } from '../nodes.ts';
 import { respClient } from '../redis/resp-client.ts';
-import { ROOT, buildAt } from '../release/build.ts';
+import { SOURCE } from '../release/build.ts';
 import { suite } from '../suite.ts';
 import { editRows, flipIn, rowsOf } from './data-file.ts';
 
@@ -14,7 +14,7 @@ const only = suite('the only copy');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-only-'));
 only.after(() => rmSync(dir, { recursive: true, force: true }));
 
-const { cli } = buildAt(ROOT);
+const { cli } = SOURCE;
 const VALUE = 'a value to be damaged';
 const DAMAGED = { message: /the only copy of a key is damaged/, outcome: 'refused' };
 const REFUSED = /^-REFUSED nothing was changed .*the only copy of a key is damaged/;

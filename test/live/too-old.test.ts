@@ -1,27 +1,28 @@
-/** The operator's commands refuse a node of 0.7.0, which only its status tells from 0.8.0. */
+/** The operator's commands refuse a node whose WELCOME names no release, as in 0.8.0. */
 import * as assert from 'node:assert/strict';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { mock } from 'node:test';
 import { Node } from '../../src/node/node.ts';
 import { startNode } from '../nodes.ts';
-import { ROOT, buildAt } from '../release/build.ts';
+import { SOURCE } from '../release/build.ts';
 import { suite } from '../suite.ts';
 
 const old = suite('the command beside a node that is too old');
-const { cli } = buildAt(ROOT);
+const { cli } = SOURCE;
 const dir = mkdtempSync(join(tmpdir(), 'coterie-too-old-'));
-const { status } = Node.prototype;
+const starts = mock.method(Node.prototype, 'start');
 
 old.after(() => {
-  Node.prototype.status = status;
+  mock.reset();
   rmSync(dir, { recursive: true, force: true });
 });
 
-const poseAs = (version) => {
-  Node.prototype.status = function () {
-    return { ...status.call(this), version };
-  };
+const hideRelease = () => {
+  const { handler } = starts.mock.calls[0].this;
+  const { welcome } = handler;
+  handler.welcome = () => ({ ...welcome(), release: undefined });
 };
 
 old('it changes nothing, exits with 3 and names the upgrade step', async () => {
@@ -29,11 +30,10 @@ old('it changes nothing, exits with 3 and names the upgrade step', async () => {
   const run = (...args) => cli([...args, '--url', node.url, '--timeout', '60s']);
   const db = node.client();
   await db.put('k', 'v');
-  poseAs('0.8.0');
   assert.equal((await run('backup', join(dir, 'taken'))).code, 0);
   await db.delete('k');
 
-  poseAs('0.7.0');
+  hideRelease();
   for (const args of [
     ['status'],
     ['status', '--wait'],
@@ -45,7 +45,7 @@ old('it changes nothing, exits with 3 and names the upgrade step', async () => {
   ]) {
     const { code, stderr } = await run(...args);
     assert.equal(code, 3, `${args}: ${stderr}`);
-    assert.match(stderr, /n1 is older than 0\.8\.0\. Upgrade all nodes to 0\.8\.0 first/);
+    assert.match(stderr, /n1 is older than 0\.9\.0\. Upgrade all nodes to 0\.9\.0 first/);
   }
   assert.equal(existsSync(join(dir, 'refused')), false);
   assert.equal((await db.get('k')).text(), undefined);

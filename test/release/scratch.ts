@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { carryMarks } from '../../src/node/requests/replica/completeness.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { nodesIn } from '../nodes.ts';
-import { ROOT, buildAt } from './build.ts';
+import { SOURCE } from './build.ts';
 
 export const run = async (...args) => {
-  const { code, stdout, stderr } = await buildAt(ROOT).cli(args);
+  const { code, stdout, stderr } = await SOURCE.cli(args);
   assert.equal(code, 0, stdout + stderr);
 };
 

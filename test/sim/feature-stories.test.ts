@@ -13,7 +13,7 @@ import { requestOf } from './typed-cluster.ts';
 
 const stories = suite('cluster features');
 
-const OLD = { features: BASELINE, holdsFeatures: false, release: undefined };
+const OLD = { features: BASELINE, holdsFeatures: false };
 const NEW = { features: [...BASELINE, 'probe'], holdsFeatures: false };
 const HELD = { ...NEW, holdsFeatures: true };
 
@@ -276,15 +276,15 @@ stories('in a forming cluster, requests wait and name the missing founder', () =
 });
 
 for (const [what, release] of [
-  ['lacks a feature of the baseline', { ...OLD, features: BASELINE.slice(0, -1) }],
-  ['names a release before the oldest', { ...OLD, release: '0.7.9' }],
+  ['names no release', { ...OLD, release: undefined }],
+  ['names a release before the oldest', { ...OLD, release: '0.8.9' }],
 ]) {
   stories(`a peer that ${what} is refused, with the upgrade step`, () => {
     const c = worldOf([NEW, NEW, release]);
     const [a, , old] = c.world.hosts;
     c.startAll();
     c.world.clock.advance(54_000);
-    const step = 'it is older than 0.8.0. Upgrade all nodes to 0.8.0 first, or stop all and';
+    const step = 'it is older than 0.9.0. Upgrade all nodes to 0.9.0 first, or stop all and';
     const [note, ...more] = a.node.status().notesByCode['peer-too-old'];
     assert.deepEqual([note.startsWith(`n1 refuses n3: ${step}`), more], [true, []]);
     const lines = c.world.transcript.filter((line) => line.includes('n1 warn peer.outdated'));

@@ -1,5 +1,7 @@
 /** A join or leave hands each partition's ordering from one node to the next (RULES D9). */
 import * as assert from 'node:assert/strict';
+import { mock } from 'node:test';
+import { Handovers } from '../../src/node/requests/ordering/handovers.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
 import {
@@ -56,6 +58,12 @@ const during = async (event, how, { founders = 4, fault = () => {}, ...options }
 
 const isAsk = ({ type }) => type === 'handover.ask';
 
+const withoutHandovers = async (run) => {
+  for (const name of ['ringChanged', 'successorFor'])
+    mock.method(Handovers.prototype, name, () => {});
+  return run().finally(() => mock.reset());
+};
+
 const HASTY = { everyMs: 5, options: { timeoutMs: 100 } };
 
 const bystander = (strike) => ({
@@ -96,10 +104,9 @@ for (const event of ['join', 'leave']) {
 
   for (const [name, setting] of Object.entries(HARMFUL)) {
     stories(`with timeouts of 100 ms and ${name}, a ${event} fails no more calls`, async () => {
-      const failures = async (old) =>
-        failuresIn((await during(event, HASTY, { ...setting, old })).calls).length;
-      // Beside nodes of 0.8.0 there are no handovers. The two runs take different courses.
-      const [now, without] = [await failures(0), await failures(2)];
+      const failures = async () => failuresIn((await during(event, HASTY, setting)).calls).length;
+      // The two runs take different courses.
+      const [now, without] = [await failures(), await withoutHandovers(failures)];
       assert.ok(now <= 1.1 * without, `${now} against ${without}`);
     });
   }
@@ -115,9 +122,18 @@ stories('a condition waits for a previous orderer that learns of the join late',
   assertLinearizable((await during('join', how, LAG)).calls);
 });
 
-stories('nothing is handed over while the site has a node of 0.8.0', async () => {
-  const { calls, asks } = await during('join', { everyMs: 5 }, { old: 2 });
-  assert.deepEqual([asks, failuresIn(calls)], [0, []]);
+stories('nodes that restarted while a member was dead still hand over', async () => {
+  const fault = async (cluster) => {
+    const [dead, ...others] = membersOf(cluster.world);
+    cluster.world.crash(dead, 'kill');
+    for (const host of others) {
+      await new Promise((stopped) => cluster.world.stop(host, stopped));
+      cluster.world.start(host);
+      await cluster.sleep(5000);
+    }
+  };
+  const { asks } = await during('leave', { everyMs: 500 }, { founders: 5, fault });
+  assert.ok(asks > 0);
 });
 
 stories.run();

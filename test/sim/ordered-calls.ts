@@ -4,7 +4,6 @@
  */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { BASELINE } from '../../src/core/ring/features.ts';
 import { violationIn } from '../../src/sim/checkers/linearizability.ts';
 import { pick } from '../../src/sim/runtime/random.ts';
 import { World } from '../../src/sim/world/world.ts';
@@ -13,11 +12,9 @@ import { ClientWorld } from './client-world.ts';
 const HOUR_MS = 3_600_000;
 const ABSENT = null;
 
-/** A running cluster with default settings. Its first `old` nodes greet as 0.8.0 does. */
-export const orderedCluster = ({ old = 0, ...options }) => {
+/** A running cluster with default settings. */
+export const orderedCluster = (options) => {
   const world = new World({ seed: 1, digest: nodeDigest, partitions: 16, ...options });
-  for (const host of world.hosts.slice(0, old))
-    host.featureSupport = { features: BASELINE, holdsFeatures: false, release: undefined };
   for (const host of world.hosts) world.start(host);
   world.clock.advance(3000);
   return new ClientWorld(world);

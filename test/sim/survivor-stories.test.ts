@@ -169,7 +169,7 @@ stories('a dead node does not keep a client from those that have recovered', () 
   }, 4),
 );
 
-/** A client that never reads the node's clock sends no begin-by times, like one of 0.8.0. */
+/** A client that never reads the node's clock sends no begin-by times. */
 const withoutNodeClock = (events) => ({
   ...events,
   received: (frame) => {

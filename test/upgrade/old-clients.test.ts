@@ -113,8 +113,8 @@ for (const commit of SUPPORTED) {
     const backup = join(scratch, `backup-${commit}`);
     await run('backup', backup);
     assert.match(await outputOf(today, ['export', backup, `--prefix=command:${commit}`]), /"two"/);
-    // The cluster holds keys, so a restore needs --yes. The command of 0.8.0 rejects that flag.
-    await run('restore', backup, ...(commit === '9867e283' ? [] : ['--yes']));
+    // The cluster holds keys, so a restore needs --yes.
+    await run('restore', backup, '--yes');
     await checkCollections(db);
   });
 }

@@ -12,19 +12,11 @@ import {
 } from '../../node/runtime/config/settings.ts';
 import type { Effective, Setting } from '../../node/runtime/config/settings.ts';
 import { checkCache } from '../../server/cache-check.ts';
-import { withConnection } from '../shared/connection.ts';
+import { withClient, withConnection } from '../shared/connection.ts';
 import { checkEnvironment } from '../shared/environment-files.ts';
 import { asUsage, parseDefaults, settingsOf, withSettings } from '../shared/settings.ts';
 import type { Client } from '../../client/index.ts';
-import {
-  answered,
-  asOperator,
-  ask,
-  askEveryNode,
-  refuseSilence,
-  showing,
-  shows,
-} from './operator.ts';
+import { answered, ask, askEveryNode, refuseSilence, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { tableText } from '../shared/table.ts';
 import { note, print } from '../shared/terminal.ts';
@@ -68,7 +60,7 @@ export const addConfigCommand = (program: Command): void => {
     .option('--every-node', 'change all nodes, not only the node at --url')
     .action((name: string, value: string, _: unknown, command: Command) => {
       const flags = command.optsWithGlobals<OperatorFlags>();
-      return asOperator(flags, (client) => set(client, name, value, flags));
+      return withClient(flags, (client) => set(client, name, value, flags));
     });
 };
 

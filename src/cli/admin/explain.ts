@@ -19,7 +19,6 @@ import {
   showing,
   shows,
   silence,
-  statusOf,
 } from './operator.ts';
 import type { OfNode, OperatorFlags } from './operator.ts';
 import { acceptorTexts } from './strong-text.ts';
@@ -67,7 +66,7 @@ const explain = async (
   flags: OperatorFlags,
   args: { readonly key: KeyItem },
 ): Promise<readonly OfNode<Explained>[]> => {
-  const { strong } = await statusOf(client);
+  const { strong } = await client.status();
   const nodes = await askEveryNode(client, flags, async (from) => ({
     ...(await ask<Explained>(from, 'key.explain', args)),
     ...(strong.length > 0 && (await ask<object>(from, 'strong.explain', args))),

@@ -9,9 +9,9 @@ import type { RepairOfPeer, RepairProgress } from '../../node/repair/anti-entrop
 import type { RepairStatus } from '../../node/repair/anti-entropy/repair-commands.ts';
 import { ambiguityIn, parseCount, parseDuration } from '../../core/input/quantities.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
-import { asOperator, ask, showing, shows } from './operator.ts';
+import { ask, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
-import { withConnection } from '../shared/connection.ts';
+import { withClient, withConnection } from '../shared/connection.ts';
 import { byName, tableText } from '../shared/table.ts';
 import { print } from '../shared/terminal.ts';
 
@@ -39,7 +39,7 @@ export const addRepairCommand = (program: Command): void => {
         ...(partition === undefined ? {} : { partition }),
         ...(since === undefined ? {} : { sinceMs: durationMs(since) }),
       };
-      return asOperator(flags, (client) => run(client, range, flags));
+      return withClient(flags, (client) => run(client, range, flags));
     });
 
   shows(repair.command('status'), 'repair status --watch')
@@ -53,7 +53,7 @@ export const addRepairCommand = (program: Command): void => {
     .description('check every record on the node now, and restore damaged ones from other replicas')
     .action((_: RepairFlags, command: Command) => {
       const flags: RepairFlags = command.optsWithGlobals();
-      return asOperator(flags, (client) => scrub(client, flags));
+      return withClient(flags, (client) => scrub(client, flags));
     });
 };
 

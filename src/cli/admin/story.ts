@@ -3,8 +3,8 @@ import type { Command } from 'commander';
 import type { InspectionRecord, StorySummary } from '../../inspector/data/records.ts';
 import { plainOutcome } from '../../inspector/data/words.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
-import { answered, asOperator, ask, askEveryNode, refuseSilence } from './operator.ts';
-import { withConnection } from '../shared/connection.ts';
+import { answered, ask, askEveryNode, refuseSilence } from './operator.ts';
+import { withClient, withConnection } from '../shared/connection.ts';
 import type { ConnectionFlags } from '../shared/connection.ts';
 import { tableText } from '../shared/table.ts';
 import { print, printable } from '../shared/terminal.ts';
@@ -27,7 +27,7 @@ type Stories = {
 };
 
 const list = (flags: ConnectionFlags): Promise<void> =>
-  asOperator(flags, async (client) => {
+  withClient(flags, async (client) => {
     const { node, kept, stories } = await ask<Stories>(client, 'story.list');
     if (!kept) {
       const why = 'its inspector is off. Restart the node with --admin host:port';
@@ -48,7 +48,7 @@ const list = (flags: ConnectionFlags): Promise<void> =>
   });
 
 const show = (name: string, flags: ConnectionFlags): Promise<void> =>
-  asOperator(flags, async (client) => {
+  withClient(flags, async (client) => {
     // The node in the name keeps it, which may not be the one of --url.
     const answers = await askEveryNode(client, flags, (own) =>
       ask<{ readonly records?: readonly InspectionRecord[] }>(own, 'story.show', { story: name }),

@@ -8,13 +8,13 @@ import type { Declaring } from '../../node/features/strong/declarations.ts';
 import type { Recovery, StrongStatus } from '../../node/features/strong/strong-commands.ts';
 import { parseStrongPrefixes } from '../../server/strong-prefixes.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
-import { withConnection } from '../shared/connection.ts';
+import { withClient, withConnection } from '../shared/connection.ts';
 import { keyFrom, keyItemFrom, withKey, withKeyOrRow } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { Progress } from '../shared/progress.ts';
 import { asUsage } from '../shared/settings.ts';
 import { print, printable } from '../shared/terminal.ts';
-import { asOperator, ask, showing, shows, statusOf } from './operator.ts';
+import { ask, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { recoveryText, statusText } from './strong-text.ts';
 
@@ -41,7 +41,7 @@ export const addStrongCommand = (program: Command): void => {
     .option('--site <site>', 'home site of the prefixes; required in a multi-site cluster')
     .action((texts: readonly string[], flags: AddFlags) => {
       const prefixes = prefixesIn(texts, flags);
-      return asOperator(flags, async (client) => {
+      return withClient(flags, async (client) => {
         for (const prefix of prefixes) await add(client, prefix, flags);
       });
     });
@@ -66,7 +66,7 @@ const prefixesIn = (texts: readonly string[], flags: KeyFlags): readonly Uint8Ar
 };
 
 const add = async (client: Client, prefix: Uint8Array, { site, json }: AddFlags): Promise<void> => {
-  const { sites } = await statusOf(client);
+  const { sites } = await client.status();
   if (site === undefined && sites.length > 1) {
     throw usage(
       `--site is required in a multi-site cluster. Choose the home site from ${sites.map(({ name }) => name).join(', ')}`,
@@ -103,7 +103,7 @@ const refuseWithoutAcceptors = async (client: Client): Promise<void> => {
 const recover = (flags: RecoverFlags): Promise<void> => {
   const key = flags.key !== undefined && { key: keyItemFrom(flags.key, flags) };
   const args = { ...key, confirmed: flags.yes === true };
-  return asOperator(flags, async (client) => {
+  return withClient(flags, async (client) => {
     const recovery = await ask<Recovery>(client, 'strong.recover', args);
     if (flags.json === true) print(recovery);
     else process.stdout.write(printable(recoveryText(recovery)));

@@ -12,7 +12,7 @@ import { groupOf, isRowKey, sortOf } from '../../core/base/row-keys.ts';
 import type { Status } from '../../index.ts';
 import type { RestorePlan } from '../../node/clients/backup/restore-pages.ts';
 import { DEFAULT_CONFIG } from '../../node/runtime/config/config.ts';
-import { ask, statusOf } from '../admin/operator.ts';
+import { ask } from '../admin/operator.ts';
 import { ownersOf } from '../admin/ring.ts';
 import { excessOf, keyLimitsOf } from '../import/key-limits.ts';
 import { KeyWriter } from '../import/write-key.ts';
@@ -51,7 +51,7 @@ export class OverwriteWriter {
     const ring = await ownersOf(client);
     const fewest = ring.owners.reduce((least, { owners }) => Math.min(least, owners.length), n);
     return new OverwriteWriter(client, window, {
-      status: await statusOf(client),
+      status: await client.status(),
       siblingsMax: limit('siblingsMax'),
       recordBytesMax: limit('recordBytesMax'),
       r: Math.min(fewest, Math.max(w, fewest - w + 1)),

@@ -1,7 +1,6 @@
 /** `coterie restore`: brings the records of a backup into a running cluster of any size. */
 import type { Command } from 'commander';
-import { asOperator } from '../admin/operator.ts';
-import { withConnection } from '../shared/connection.ts';
+import { withClient, withConnection } from '../shared/connection.ts';
 import type { ConnectionFlags } from '../shared/connection.ts';
 import { usage } from '../shared/exit.ts';
 import { filledSiteOf } from './asked-site.ts';
@@ -49,7 +48,7 @@ const restore = async (dir: string, flags: RestoreFlags): Promise<void> => {
   const source = new RestoreSource(dir, await manifestOf(dir), selection, flags.partition);
   const run = flags.overwrite === true ? overwrite : mergeBackup;
   const isWhole = selection.hasEveryKey && flags.partition === undefined;
-  await asOperator(flags, async (client) => {
+  await withClient(flags, async (client) => {
     const site = await filledSiteOf(client);
     if (isWhole && flags.yes !== true) await refuseClusterInUse(client, flags);
     await run(client, site, source, flags);

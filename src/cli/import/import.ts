@@ -6,7 +6,6 @@ import type { Client } from '../../client/index.ts';
 import { counted } from '../../core/base/counted.ts';
 import { KEY_BYTES_MAX, byteString, showBytes } from '../../core/base/ids.ts';
 import { Glob } from '../../core/datatypes/commands/glob.ts';
-import { statusOf } from '../admin/operator.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { withClient, withConnection } from '../shared/connection.ts';
 import type { ConnectionFlags } from '../shared/connection.ts';
@@ -124,7 +123,7 @@ const copyKeys = async (
   stop: AbortSignal,
 ): Promise<number> => {
   const total = Number(await source.call(['DBSIZE']));
-  const status = await statusOf(client);
+  const status = await client.status();
   const { strong = [] } = await client.ring();
   const progress = new Progress('keys', total, json !== true);
   const window = new SendWindow(systemClock, timeout);

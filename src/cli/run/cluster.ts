@@ -17,7 +17,6 @@ import { LocalCluster } from './local-cluster.ts';
 import type { Seat } from './local-cluster.ts';
 import { shellWord } from './shell-word.ts';
 import { siteOfEachNode } from './site-sizes.ts';
-import { statusOf } from '../admin/operator.ts';
 import { printable } from '../shared/terminal.ts';
 import { onStopSignals } from '../shared/signals.ts';
 
@@ -187,7 +186,7 @@ const allServe = async (cluster: LocalCluster, founders: number): Promise<readon
     try {
       await until(async () => {
         if (seat.state === 'left') return true;
-        const { nodes, incomplete } = await statusOf(client);
+        const { nodes, incomplete } = await client.status();
         const all = nodes.filter(({ state }) => state !== 'leaving' && state !== 'removed');
         members = all.filter(({ id }) => seats.some((each) => each.id === id));
         return members.length > 0 && members.every(serves) && incomplete === 0;

@@ -207,9 +207,9 @@ known('one node can be demanded only of a client that keeps to its addresses', (
 });
 
 for (const [what, welcome, code] of [
-  ['0.6.0', { release: undefined, limits: {} }, 'UNSUPPORTED_VERSION'],
-  ['a release before the oldest', { release: '0.7.9' }, 'UNSUPPORTED_VERSION'],
-  ['0.8.0', { release: undefined, limits: { hedgesPercentMax: 10 } }, undefined],
+  ['0.8.0, which names no release,', { release: undefined }, 'UNSUPPORTED_VERSION'],
+  ['a release before the oldest', { release: '0.8.9' }, 'UNSUPPORTED_VERSION'],
+  ['0.9.0', { release: '0.9.0' }, undefined],
   ['0.10.0', { release: '0.10.0' }, undefined],
 ]) {
   known(`a node of ${what} is ${code === undefined ? 'used' : 'refused'}`, async () => {
@@ -219,7 +219,7 @@ for (const [what, welcome, code] of [
     w.client.put('cart', 'milk').catch((thrown) => (error = thrown));
     await pass(500);
     assert.deepEqual([error?.code, putsHeard(w).length], [code, code ? 0 : 1]);
-    if (code) assert.match(error.message, /a is older than 0\.8\.0\. Upgrade all nodes/);
+    if (code) assert.match(error.message, /a is older than 0\.9\.0\. Upgrade all nodes/);
   });
 }
 
