@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, truncateSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { eventually } from '../eventually.ts';
-import { launch } from '../launch.ts';
+import { BUNDLE, launch } from '../launch.ts';
 import { connect } from '../nodes.ts';
 import { respClient } from '../redis/resp-client.ts';
 import { suite } from '../suite.ts';
@@ -14,15 +14,21 @@ const onLinux = limited.onLinux('only Linux reports its address space');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-address-space-'));
 const MiB = 2 ** 20;
 const launched = [];
-/** An idle node takes this much address space besides its map, depending on Node's version. */
+/** An idle node takes this much address space besides its map. */
 let idleBytes = 0;
 
 const under = (spareMiB, args) => {
   const limit = `ulimit -v ${(idleBytes + spareMiB * MiB) / 1024}; exec "$@"`;
   // Otherwise glibc reserves 64 MiB for each thread, at a moment that differs between runs.
   const env = { ...process.env, MALLOC_ARENA_MAX: '1' };
+  // The type stripper is WebAssembly, which reserves more address space than any limit here.
   launched.push(
-    launch(args, { env, execPath: 'bash', execArgv: ['-c', limit, 'bash', process.execPath] }),
+    launch(args, {
+      env,
+      main: BUNDLE,
+      execPath: 'bash',
+      execArgv: ['-c', limit, 'bash', process.execPath],
+    }),
   );
   return launched.at(-1);
 };

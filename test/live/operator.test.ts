@@ -19,7 +19,7 @@ import { DataDirectoryError } from '../../src/adapters/data-lock.ts';
 import { hexOf } from '../../src/core/base/ids.ts';
 import { verifyDataDirectory } from '../../src/server/offline.ts';
 import { openStorage, readStored } from '../../src/server/storage.ts';
-import { askEveryNode, statusOf } from '../../src/cli/admin/operator.ts';
+import { askEveryNode } from '../../src/cli/admin/operator.ts';
 import type { Client } from '../../src/client/index.ts';
 import { META } from '../../src/node/storage/meta/meta-rows.ts';
 import { LOG_TABLE } from '../../src/ports/storage.ts';
@@ -402,7 +402,7 @@ operator(
       await using asker = connect(url);
       await asker.status();
       const askedMs = performance.now();
-      await askEveryNode(asker, { url }, statusOf);
+      await askEveryNode(asker, { url }, (each) => each.status());
       assert.ok(performance.now() - askedMs < 5000, 'a request that waits in vain takes as long');
     } finally {
       await cluster.end();

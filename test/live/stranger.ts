@@ -3,6 +3,7 @@ import { WebSocket } from 'ws';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { systemRandom } from '../../src/adapters/system-random.ts';
 import { nodeId, startId } from '../../src/core/base/ids.ts';
+import { VERSION } from '../../src/core/base/version.ts';
 import { FEATURES } from '../../src/core/ring/features.ts';
 import { Greeting } from '../../src/node/cluster/peers/peer-greeting.ts';
 import { decodePeerFrame, encodePeerFrame } from '../../src/wire/peer-codec.ts';
@@ -55,7 +56,7 @@ const countOf = (frame: Buffer): number => {
 };
 
 export const helloAs = (node: string, cluster: string, start = 'f'.repeat(16)): Hello => ({
-  ...{ type: 'hello', protocol: 1, cluster, features: FEATURES },
+  ...{ type: 'hello', protocol: 1, cluster, features: FEATURES, release: VERSION },
   ...{ node: nodeId(node), start: startId(start) },
 });
 export const greetingAs = (own: Hello, secrets: readonly string[]): Greeting =>
