@@ -4,6 +4,7 @@
  */
 import { writeSync } from 'node:fs';
 import { setTimeout } from 'node:timers';
+import { utf8 } from '../core/base/bytes.ts';
 
 /** `write` returns false if it dropped the text. It never waits, and never throws. */
 export type LogOutput = { write(text: string): boolean };
@@ -41,7 +42,8 @@ class StandardOutput implements LogOutput {
   write(text: string): boolean {
     if (this.#backlogBytes >= BACKLOG_BYTES_MAX) this.#flush();
     if (this.#backlogBytes >= BACKLOG_BYTES_MAX) return false;
-    const bytes = Buffer.from(text);
+    // With `Buffer.from`, each line that waits would keep a whole slab of Buffer's pool alive.
+    const bytes = utf8.encode(text);
     this.#backlog.push(bytes);
     this.#backlogBytes += bytes.length;
     this.#flushOrRetry();
