@@ -1,11 +1,10 @@
 /** Writes to a socket so that what waits there takes about as much memory as is counted for it. */
 import type { Writable } from 'node:stream';
+import { compacted } from '../core/base/bytes.ts';
 import { Line } from '../core/collections/line.ts';
 
 /** A write that waits costs so much to keep, besides its bytes. */
 const WRITE_BYTES = 300;
-/** Bytes that wait may keep a buffer of up to this many times their size from being freed. */
-const BUFFER_FACTOR_MAX = 2;
 
 type Write = {
   readonly parts: readonly Uint8Array[];
@@ -80,7 +79,3 @@ const writeAll = (socket: Writable, parts: readonly Uint8Array[], written?: () =
   socket.write(parts.at(-1), written);
   socket.uncork();
 };
-
-/** A small Buffer is a view of a pool's slab, which has 64 KiB in Node.js 26. */
-const compacted = (bytes: Uint8Array): Uint8Array =>
-  bytes.buffer.byteLength > BUFFER_FACTOR_MAX * bytes.length ? new Uint8Array(bytes) : bytes;

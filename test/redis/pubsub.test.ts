@@ -316,6 +316,19 @@ pubsub('a subscriber that is too far behind is cut off, and its messages are fre
   assert.deepEqual([fast.heard().length, world.hosts[0].node.mailboxes.bytes], [15, 0]);
 });
 
+for (const bytes of [100, 1000]) {
+  pubsub(`an unread message of ${bytes} bytes keeps no larger buffer alive`, async () => {
+    const { pass, connect, subscriber } = setUp();
+    const outputs = [await subscriber(0), await subscriber(1)].map((it) => it.stopReading());
+    connect(0).send(`PUBLISH c ${'m'.repeat(bytes)}`, `ECHO ${'e'.repeat(20_000)}`);
+    await pass(50);
+    for (const parts of outputs) {
+      const heldBytes = parts.reduce((sum, { buffer }) => sum + buffer.byteLength, 0);
+      assert.ok(heldBytes > bytes && heldBytes < 2 * bytes, `${heldBytes} bytes are held`);
+    }
+  });
+}
+
 pubsub('many names are subscribed and unsubscribed in slices, within the limits', async () => {
   const watches = { ...DEFAULT_CONFIG.watches, perNodeMax: 5000 };
   const { world, pass, connect } = setUp({ config: { ...SHORT_TURNS.config, watches } });

@@ -54,6 +54,13 @@ export const kept = (bytes: Uint8Array, from = 0, to = bytes.length): Uint8Array
   return copy;
 };
 
+/**
+ * The same bytes in a buffer of at most twice their size, for bytes that may wait long. A view keeps
+ * all of its buffer alive: a socket's chunk, a block of `RESULTS`, or a slab of Buffer's pool.
+ */
+export const compacted = (bytes: Uint8Array): Uint8Array =>
+  bytes.buffer.byteLength > 2 * bytes.length ? new Uint8Array(bytes) : bytes;
+
 /** The number that `ByteWriter.uint32` wrote at `at`. */
 export const uint32At = (bytes: Uint8Array, at: number): number =>
   ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0;

@@ -55,10 +55,14 @@ export const encodedPush = (
   const bulks = words.map((word) => `$${word.length}\r\n${word}\r\n`).join('');
   const writer = new ByteWriter();
   writer.byteString(`${PUSH_SIGNS[protocol]}${words.length + 1}\r\n${bulks}$${payload.length}\r\n`);
-  if (payload.length > COPIED_BYTES_MAX) return [writer.take(), payload, LINE_END];
-  writer.raw(payload);
-  writer.raw(LINE_END);
-  return [writer.take()];
+  const isCopied = payload.length <= COPIED_BYTES_MAX;
+  if (isCopied) {
+    writer.raw(payload);
+    writer.raw(LINE_END);
+  }
+  // It waits as long as the slowest subscriber, so it must not lie in a shared block.
+  const first = writer.take(new Uint8Array(writer.length));
+  return isCopied ? [first] : [first, payload, LINE_END];
 };
 
 export class ReplyWriter {

@@ -1,4 +1,5 @@
 /** Delivers messages to local subscribers, and to other nodes with subscribers (RULES P3). */
+import { compacted } from '../../../core/base/bytes.ts';
 import type { NodeId, StartId } from '../../../core/base/ids.ts';
 import { isSentinelEvent } from '../../../core/base/sentinel-events.ts';
 import { BYTES_PER_STEP, ENTRY_STEPS, eachOf } from '../../../core/base/slices.ts';
@@ -174,7 +175,8 @@ export class MessageRouter {
   }
 
   /** Delivery runs in one piece, since subscriptions are limited and each gets only a reference. */
-  #deliver(message: Message, entries: readonly TopicEntry[]): void {
+  #deliver({ kind, channel, payload }: Message, entries: readonly TopicEntry[]): void {
+    const message = { kind, channel, payload: compacted(payload) };
     const before = this.deliveries;
     for (const topic of entries) {
       const delivery = { topic, message, encoded: [], mailboxes: 0 };
