@@ -19,7 +19,8 @@ const NO_ROOM = new Scratch(0);
 /** The buffer of the last writer, for the next one to reuse. */
 let spare: Scratch | undefined;
 const SCRATCH_BYTES = 1024;
-const SCRATCH_BYTES_MAX = 65_536;
+/** Enough for a value of the default maximum size. A new buffer would quadruple the garbage of its row. */
+const SCRATCH_BYTES_MAX = 4 * 2 ** 20;
 
 /** Grows as needed; `take` returns exactly what was written and ends the writer. */
 export class ByteWriter {

@@ -64,4 +64,14 @@ forms('short text is read as long text is', () => {
   }
 });
 
+forms('writers of the largest default value share one buffer', () => {
+  const bufferUsed = (): ArrayBufferLike => {
+    const writer = new ByteWriter();
+    writer.raw(new Uint8Array(2 ** 20));
+    writer.uint32(0);
+    return writer.shown(({ buffer }) => buffer);
+  };
+  assert.ok(bufferUsed() === bufferUsed());
+});
+
 forms.run();
