@@ -1,7 +1,7 @@
 /**
  * Memory for the rows of the write log, used again once a pass has placed their records. Rows live
- * for seconds, so only a full collection would free them, and V8 begins one for every 64 MiB of
- * such garbage: on a busy node these pauses were most of the slowest buffered puts.
+ * for seconds, so only a full collection would free them, and such garbage makes V8 begin one
+ * sooner: on a busy node these pauses were most of the slowest buffered puts.
  *
  *   free ──room──▶ in use, oldest first ──release──▶ free
  */
