@@ -71,7 +71,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     measures: 'what writes cost a disk, and their latency with few IOPS',
     run: () => import('./volume/main.ts'),
   },
-  memory: { measures: 'memory of a node at rest', run: () => import('./memory/main.ts') },
+  memory: {
+    measures: 'memory of a node at rest, and under load with a small budget',
+    run: () => import('./memory/main.ts'),
+  },
   soak: {
     measures: 'lost writes and leaks while a service runs through rolling restarts',
     run: () => import('./soak/main.ts'),

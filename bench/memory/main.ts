@@ -1,11 +1,16 @@
-/** `npm run bench -- memory`: resident memory of three nodes at rest, empty and with keys. */
+/**
+ * `npm run bench -- memory`: resident memory of three nodes at rest, empty and with keys, and the
+ * peak of a node with the smallest budget under load. It fails if that exceeds the budget.
+ */
 import { setTimeout as rest } from 'node:timers/promises';
 import { Command } from 'commander';
 import { integer } from '../../src/cli/shared/exit.ts';
 import { LoadGenerator } from '../cluster/load.ts';
 import { Nodes } from '../cluster/nodes.ts';
-import { residentMb } from '../support/processes.ts';
+import { reportFailure, residentMb } from '../support/processes.ts';
 import { settingNow, writeJson } from '../support/table.ts';
+import { BUDGET_MB, underLoad } from './under-load.ts';
+import type { Peaks } from './under-load.ts';
 
 const REST_MS = 30_000;
 
@@ -18,7 +23,7 @@ const atRest = async (keys: number) => {
     await generator.open(nodes.addresses, 8);
     await generator.fill(keys, 100);
     await rest(REST_MS);
-    return { empty, filled: nodes.pids.map(residentMb) };
+    return { emptyMb: empty, filledMb: nodes.pids.map(residentMb) };
   } finally {
     await generator.close();
     await nodes.stop();
@@ -27,11 +32,24 @@ const atRest = async (keys: number) => {
 
 const options = new Command('npm run bench -- memory')
   .option('--keys <count>', 'written', integer, 100_000)
+  .option('--runs <count>', 'of the load, each with a new node', integer, 5)
+  .option('--load-only', 'skips the nodes at rest')
+  .option('--plain', 'runs the load without the flags of Node.js in the deployment files')
   .option('--json <file>', 'the result, to be kept')
   .parse()
-  .opts<{ readonly keys: number; readonly json?: string }>();
+  .opts<{
+    readonly keys: number;
+    readonly runs: number;
+    readonly loadOnly?: true;
+    readonly plain?: true;
+    readonly json?: string;
+  }>();
 
-const { empty, filled } = await atRest(options.keys);
-const result = { emptyMb: empty, filledMb: filled };
+const rested = options.loadOnly ? {} : await atRest(options.keys);
+const loads: Peaks[] = [];
+while (loads.length < options.runs) loads.push(await underLoad(options.plain === true));
+const peakMb = Math.max(0, ...loads.flatMap((load) => Object.values(load.peakMb)));
+const result = { ...rested, budgetMb: BUDGET_MB, peakMb, loads };
 process.stdout.write(`${JSON.stringify({ ...settingNow(), ...options, ...result })}\n`);
 if (options.json !== undefined) writeJson(options.json, { ...options, ...result });
+if (peakMb > BUDGET_MB) await reportFailure(`a node took ${peakMb} MiB of its ${BUDGET_MB} MiB`);
