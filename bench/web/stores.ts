@@ -50,7 +50,9 @@ const redisStore = (url: string, required: NodeJS.Require): Store => {
     set: (key, value) => redis.set(key, value),
     sessions: async () => {
       const client: unknown = await required('redis').createClient({ url }).connect();
-      return new (required('connect-redis').RedisStore)({ client });
+      // The package exports nothing to `require`.
+      const { RedisStore } = required('./node_modules/connect-redis/dist/connect-redis.js');
+      return new RedisStore({ client });
     },
   };
 };

@@ -121,7 +121,7 @@ const transcriptOf = async (urls, protocol, steps) => {
 for (const protocol of [2, 3]) {
   pubsub(`the same replies and messages as from Redis, in RESP${protocol}`, async () => {
     const all = [...OF_SUBSCRIBER, ...OF_PUBLISHER];
-    const random = sample(constantFrom(...all), { seed: protocol, numRuns: 500 });
+    const random = await sample(constantFrom(...all), { seed: protocol, numRuns: 500 });
     const steps = [...all, ...random, 'SUBSCRIBE a', 'RESET', 'GET none', 'UNSUBSCRIBE a'];
     const expected = await transcriptOf([redis.url], protocol, steps);
     const found = await transcriptOf(
