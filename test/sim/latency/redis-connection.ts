@@ -1,9 +1,8 @@
 /** A client's connection to the Redis port of a simulated node. It pipelines concurrent commands. */
-import { byteString, bytesOfString } from '../../../src/core/base/ids.ts';
 import type { ByteStreamEvents } from '../../../src/ports/byte-stream.ts';
 import type { RedisPort } from '../../../src/redis/redis-port.ts';
-import { encoded } from '../../../src/sim/runner/redis-clients.ts';
 import type { Host, World } from '../../../src/sim/world/world.ts';
+import { NIL, encoded, replyParser } from '../../redis/resp-client.ts';
 import type { Cpu } from './cpu.ts';
 
 export type RedisNode = {
@@ -11,27 +10,39 @@ export type RedisNode = {
   readonly host: Host;
   readonly cpu: Cpu;
   readonly port: RedisPort;
+  readonly traffic: { bytes: number };
 };
 
 const DELAY_MS = 0.5;
-/** No reply in these scenarios is an array, has a line break in its value, or comes in pieces. */
-const REPLY = /(?:\$\d+\r\n)?.*\r\n/g;
-const CLOSED = '-the node closed the connection';
+const NAME = 'pool:1';
+const CLOSED = '-CLOSED the node closed the connection';
+
+const isError = (reply): boolean => reply[0] === '-';
+const isValue = (reply): boolean => reply === NIL || reply[0] === '$' || reply[0] === '*';
+
+/** Like a CoterieError, it has a code and an outcome. */
+const errorOf = (reply: string): Error => {
+  const [, prefix, code = prefix] = /^-(\w+)(?:.*?\(([A-Z_]+):)?/.exec(reply)!;
+  const outcome = prefix === 'REFUSED' ? 'refused' : 'unknown';
+  return Object.assign(new Error(reply), { code, outcome });
+};
 
 export class RedisConnection {
   isClosed = false;
+  /** The replies that no command has asked for, such as published messages. */
+  readonly pushed: unknown[] = [];
   readonly #node: RedisNode;
   readonly #events: ByteStreamEvents;
   /** The commands that have been sent, but that the node has not read. */
   readonly #unread: string[] = [];
   /** Who takes each of the replies to come, in order. */
-  readonly #waiting: ((reply: string) => void)[] = [];
+  readonly #waiting: ((reply: unknown) => void)[] = [];
   #isReading = true;
 
   constructor(node: RedisNode) {
     this.#node = node;
     this.#events = node.port.accept({
-      remote: 'pool:1',
+      remote: NAME,
       local: { host: 'node', port: 6379 },
       write: (bytes) => this.#write(bytes),
       writeShared: (parts) => this.#write(Buffer.concat(parts)),
@@ -45,41 +56,59 @@ export class RedisConnection {
     });
   }
 
-  /** Rejects if the reply is an error, or if the node closes the connection. */
-  async call(command: string): Promise<void> {
-    const reply = this.isClosed ? CLOSED : await this.#send(command);
-    if (reply.startsWith('-')) throw new Error(reply);
+  /**
+   * Resolves to the reply, in the form of `resp-client.ts`. Rejects if it is an error, or if the node
+   * closes the connection.
+   */
+  async call(command: string | readonly string[]): Promise<unknown> {
+    const reply = this.isClosed ? CLOSED : await this.#send(encoded(command));
+    if (isError(reply)) throw errorOf(reply);
+    return reply;
   }
 
-  #send(command: string): Promise<string> {
+  /** Ends the connection because its node has died. */
+  reset(): void {
+    this.isClosed = true;
+    for (const resolve of this.#waiting.splice(0)) resolve(CLOSED);
+  }
+
+  get #delayMs(): number {
     const { world, host } = this.#node;
+    return DELAY_MS + world.network.fartherMs(NAME, host.name);
+  }
+
+  #send(command: string): Promise<unknown> {
+    const { world, host, traffic } = this.#node;
+    traffic.bytes += command.length;
     world.clock.schedule(() => {
       this.#unread.push(command);
       // The node's clock holds the command back while the node stands still.
       host.clock.setTimeout(this.#read, 0);
-    }, DELAY_MS);
+    }, this.#delayMs);
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
   readonly #read = (): void => {
     while (this.#isReading && !this.isClosed && this.#unread.length > 0) {
       this.#node.cpu.charge('request');
-      this.#events.received(bytesOfString(encoded(this.#unread.shift()!)));
+      this.#events.received(Buffer.from(this.#unread.shift()!, 'latin1'));
     }
   };
 
   #write(bytes: Uint8Array): void {
-    const { world, cpu } = this.#node;
-    for (const [reply] of byteString(bytes).matchAll(REPLY)) {
-      if (!reply.startsWith('-')) cpu.charge(reply.startsWith('$') ? 'read' : 'write');
-      const resolve = this.#waiting.shift();
-      world.clock.schedule(() => resolve?.(reply), DELAY_MS);
-    }
+    this.#node.traffic.bytes += bytes.length;
+    this.#parse(bytes);
   }
 
+  readonly #parse = replyParser((reply) => {
+    const { world, cpu } = this.#node;
+    if (!isError(reply)) cpu.charge(isValue(reply) ? 'read' : 'write');
+    const take = this.#waiting.shift() ?? ((pushed) => this.pushed.push(pushed));
+    world.clock.schedule(() => take(reply), this.#delayMs);
+  });
+
   #close(): void {
-    this.isClosed = true;
     this.#node.host.clock.setTimeout(() => this.#events.closed(), 0);
-    for (const resolve of this.#waiting.splice(0)) resolve(CLOSED);
+    this.reset();
   }
 }
