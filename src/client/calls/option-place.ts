@@ -1,6 +1,6 @@
 /** Rejects a bare TTL or bound that is passed in place of options, where it would be ignored. */
 import { CoterieError } from '../../core/base/errors.ts';
-import { isBytes, isDate } from '../../core/base/realms.ts';
+import { classOf, isBytes, isDate } from '../../core/base/realms.ts';
 import { kindOf } from '../../wire/fields.ts';
 
 export const LIFETIME = 'options, such as { ttlMs: 60000 }';
@@ -10,7 +10,9 @@ export const PREFIX = 'options, such as { prefix }';
 const BARE_TYPES: ReadonlySet<string> = new Set(['number', 'bigint', 'string']);
 
 const isBare = (value: unknown): boolean =>
-  BARE_TYPES.has(typeof value) || (value !== undefined && (isDate(value) || isBytes(value)));
+  BARE_TYPES.has(typeof value) ||
+  (value !== undefined &&
+    (isDate(value) || isBytes(value) || classOf(value).startsWith('Temporal.')));
 
 /** Whether the method is a callback of `map` or the like, and so gets an index and an array. */
 const isCallback = (args: IArguments, at: number): boolean =>
@@ -28,7 +30,7 @@ const givenAt = (args: IArguments, at: number): unknown =>
 const refusal = (form: string, found: unknown): CoterieError =>
   new CoterieError('BAD_ARGUMENT', `expected ${form}, found ${kindOf(found)}`);
 
-/** Throws CoterieError BAD_ARGUMENT, which shows `form`, for a number, text, date or bytes at `at`. */
+/** Throws CoterieError BAD_ARGUMENT, which shows `form`, for a number, text, time or bytes at `at`. */
 export const checkPlace = (args: IArguments, at: number, form: string): void => {
   const given = givenAt(args, at);
   if (isBare(given)) throw refusal(form, given);

@@ -102,6 +102,22 @@ story('a duration is rounded up, and must be positive', async ({ connect }) => {
   }
 });
 
+story('a Temporal value in place of the options is rejected', async ({ connect }) => {
+  const { client } = connect(0);
+  const instant = new Temporal.Instant(0n);
+  await client.set(['g', sortKey(instant)], 'v');
+  for (const call of [
+    () => client.deleteRange('g', instant),
+    () => client.deleteRange('g', instant.toZonedDateTimeISO('UTC')),
+    () => client.set('k', 'v', duration('PT1H')),
+    () => client.setOf('k', duration('PT1H')),
+    () => client.mapOf('k').set('field', 'v', duration('PT1H')),
+  ]) {
+    await assert.rejects(async () => call(), { code: 'BAD_ARGUMENT', message: /^expected/ });
+  }
+  assert.equal((await Array.fromAsync(client.range('g'))).length, 1);
+});
+
 story('a lease takes a duration within its limits', async ({ connect }) => {
   const { client } = connect(0);
   await assert.rejects(client.lease('s:lock', { ttlMs: duration('P2D') }), /from 100 to 86400000/);
