@@ -45,10 +45,10 @@ const node = (damagedHints = []) => {
         config: { ...DEFAULT_CONFIG, scrubPaceMs: PACE_MS },
         admission: { begin: () => undefined, grant: () => PACE_MS },
         ring: { inForce: { partitions: 4, table: [[]] }, nodes: () => [nodeId('b')] },
-        storage: { get: () => undefined },
+        storage: { get: () => undefined, pages: () => [] },
         replica: { read: () => EMPTY_RECORD },
         store: {
-          steps: new ReadSteps({}, { monotonicMs: () => 0 }),
+          steps: new ReadSteps({ diskReads: () => 0 }, { monotonicMs: () => 0 }),
           audit: { checkLog: () => ({ rows: 0, damaged: 0, done: true }), look, beyond: () => [] },
           change: (make) => make(),
           hints: {
@@ -135,7 +135,7 @@ const roundsOver = (rows, rowsPerSlice, config = {}) => {
       refusalOf: () => undefined,
       whenAllDurable: () => undefined,
       change: () => undefined,
-      steps: new ReadSteps({}, { monotonicMs: () => 0 }),
+      steps: new ReadSteps({ diskReads: () => 0 }, { monotonicMs: () => 0 }),
       audit: { checkLog: () => ({ rows: 0, damaged: 0, done: true }), look, beyond: () => [] },
       hints: { look: () => ({ rows: 0, damaged: [] }) },
     },

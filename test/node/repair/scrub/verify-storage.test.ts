@@ -3,7 +3,7 @@ import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../../../src/adapters/node-digest.ts';
 import { keyOfText } from '../../../../src/core/base/ids.ts';
 import { verifyStorage } from '../../../../src/node/repair/scrub/verify-storage.ts';
-import type { Storage, StorageTable } from '../../../../src/ports/storage.ts';
+import type { StorageTable } from '../../../../src/ports/storage.ts';
 import type { Host } from '../../../../src/sim/world/world.ts';
 import { NO_LOG, cluster, codeOf } from '../../../sim/cluster.ts';
 import { suite } from '../../../suite.ts';
@@ -24,7 +24,7 @@ const stopped = () => {
   world.stop(host, () => undefined);
   world.clock.advance(15_000);
   assert.equal(host.node, undefined);
-  const verified = () => verifyStorage(host.disk.platter as Storage, nodeDigest);
+  const verified = () => verifyStorage({ ...host.disk.platter, pages: () => [] }, nodeDigest);
   const damage = (table: StorageTable, key: string, how: 'flip' | 'flip-key' | 'lose'): void =>
     host.disk.damage(table, (name) => Buffer.from(name).toString('latin1').endsWith(key), how);
   return { verified, damage };
