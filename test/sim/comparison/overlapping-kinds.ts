@@ -1,6 +1,6 @@
 /** Calls that overlap, and what must hold between them. */
 import { STRONG_PREFIX } from './client-kinds.ts';
-import { ABSENT, PUT, isRefusal, several } from './kind.ts';
+import { ABSENT, PUT, STARTS_MS, isRefusal, several } from './kind.ts';
 import type { Kind } from './kind.ts';
 import { SESSION, sessionOf, sessionsOf } from './store-kinds.ts';
 
@@ -60,7 +60,8 @@ const inDatabase = (redis, database, ...commands) =>
   });
 
 export const OVERLAPPING_KINDS: Record<string, Kind> = {
-  'a lock by put': lock(putIfAbsent),
+  // A late claim needs a key of the faulty node and a rare order of arrival, so more locks are tried.
+  'a lock by put': { ...lock(putIfAbsent), startsMs: [...STARTS_MS, ...STARTS_MS, ...STARTS_MS] },
   'a lock by setIfAbsent': lock((db, key, value) => db.setIfAbsent(key, value)),
   'a lock on a strong key': lock(putIfAbsent, (name) => STRONG_PREFIX + name),
 
