@@ -10,6 +10,7 @@ import {
   assertLinearizable,
   failuresIn,
   jitter,
+  killMember,
   membersOf,
   orderedCluster,
   startRaces,
@@ -19,6 +20,7 @@ const stories = suite('handovers in a join or leave');
 
 /** So dense that each change of a first owner meets a race. */
 const COUNTERS = { keys: 32, everyMs: 1, kinds: [['INCR']] };
+const SEEDS = [1, 2, 3, 4];
 const JITTER = { fault: jitter, partitions: 16 };
 
 /** The first node hears its peers only every 100 ms, so it learns of a new ring late. */
@@ -37,7 +39,11 @@ const lag = ({ world: { network, hosts, clock } }) => {
 const LAG = { fault: lag, partitions: 16 };
 
 /** Returns the calls that raced during `event`, and how many handovers were asked for. */
-const during = async (event, how, { founders = 4, fault = () => {}, ...options } = {}) => {
+const during = async (
+  event,
+  how,
+  { founders = 4, before = () => {}, fault = () => {}, ...options } = {},
+) => {
   const cluster = orderedCluster({ nodes: founders + 1, founders, partitions: 8, ...options });
   const { world } = cluster;
   let asks = 0;
@@ -45,6 +51,7 @@ const during = async (event, how, { founders = 4, fault = () => {}, ...options }
     if (type === 'frame') asks += decodePeerFrame(frame).filter(isAsk).length;
   });
   const story = async () => {
+    await before(cluster);
     const races = startRaces(cluster, how);
     await cluster.sleep(30);
     const host = membersOf(world).at(-1);
@@ -53,7 +60,18 @@ const during = async (event, how, { founders = 4, fault = () => {}, ...options }
     return races.stop();
   };
   const calls = await cluster.run(story());
-  return { calls, asks };
+  await cluster.run(cluster.sleep(300));
+  return { calls, asks, outcomes: outcomesIn(world) };
+};
+
+const outcomesIn = ({ hosts }) => {
+  const sums = {};
+  for (const { name, values } of hosts.flatMap(({ node }) => node?.metrics() ?? [])) {
+    if (name !== 'coterie_handovers_total') continue;
+    for (const { labels, value } of values)
+      sums[labels.outcome] = (sums[labels.outcome] ?? 0) + value;
+  }
+  return sums;
 };
 
 const isAsk = ({ type }) => type === 'handover.ask';
@@ -86,11 +104,19 @@ const HARMFUL = {
 };
 
 for (const event of ['join', 'leave']) {
-  stories(`INCR returns no number twice in a ${event}`, async () => {
-    const { calls, asks } = await during(event, COUNTERS, JITTER);
-    assertLinearizable(calls);
-    assert.ok(asks > 0);
-  });
+  for (const seed of SEEDS) {
+    stories(`seed ${seed}: INCR returns no number twice in a ${event}`, async () => {
+      const { calls, asks, outcomes } = await during(event, COUNTERS, { seed, ...JITTER });
+      assertLinearizable(calls);
+      assert.ok(asks > 0);
+      assert.deepEqual(outcomes, { confirmed: asks, timed_out: 0, abandoned: 0 });
+    });
+
+    stories(`seed ${seed}: nor in a ${event} beside a dead member`, async () => {
+      const setting = { seed, founders: 5, before: killMember, ...JITTER };
+      assertLinearizable((await during(event, COUNTERS, setting)).calls);
+    });
+  }
 
   stories(`a condition has one winner in a ${event}`, async () => {
     assertLinearizable((await during(event, { ...CLAIMS, everyMs: 1 }, JITTER)).calls);
@@ -104,10 +130,16 @@ for (const event of ['join', 'leave']) {
 
   for (const [name, setting] of Object.entries(HARMFUL)) {
     stories(`with timeouts of 100 ms and ${name}, a ${event} fails no more calls`, async () => {
-      const failures = async () => failuresIn((await during(event, HASTY, setting)).calls).length;
-      // The two runs take different courses.
+      // Runs with and without handovers take different courses, so one seed proves nothing.
+      const failures = async () => {
+        let sum = 0;
+        for (const seed of SEEDS)
+          sum += failuresIn((await during(event, HASTY, { seed, ...setting })).calls).length;
+        return sum;
+      };
       const [now, without] = [await failures(), await withoutHandovers(failures)];
-      assert.ok(now <= 1.1 * without, `${now} against ${without}`);
+      // Beside the slow disk, a seed fails between 0 and 7 of its 900 calls either way.
+      assert.ok(now <= 1.1 * without + SEEDS.length, `${now} against ${without}`);
     });
   }
 }
@@ -135,5 +167,19 @@ stories('nodes that restarted while a member was dead still hand over', async ()
   const { asks } = await during('leave', { everyMs: 500 }, { founders: 5, fault });
   assert.ok(asks > 0);
 });
+
+stories('a handover that is not confirmed in time is counted', async () => {
+  const fault = ({ world }) => (world.network.faults.delayMs = [120, 121]);
+  const { outcomes } = await during('join', { everyMs: 500 }, { fault });
+  assert.ok(outcomes.timed_out > 0 && outcomes.confirmed === 0, JSON.stringify(outcomes));
+});
+
+// In these runs the joiner becomes an owner before the next tick of the failure detectors.
+for (const delayMs of [100, 150, 200]) {
+  stories(`INCR returns no number twice in a join that is quick after ${delayMs} ms`, async () => {
+    const before = (cluster) => killMember(cluster).then(() => cluster.sleep(delayMs));
+    assertLinearizable((await during('join', COUNTERS, { seed: 3, before, ...JITTER })).calls);
+  });
+}
 
 stories.run();

@@ -74,6 +74,20 @@ export const CLAIMS = { kinds: [['ifAbsent', 'ifAbsent', 'SET NX']], keys: 1e6, 
 /** Lets the nodes hear of a change at moments that are further apart. */
 export const jitter = ({ world }) => Object.assign(world.network.faults, { delayMs: [0.1, 8] });
 
+/** Breaks the link between the first two nodes, and waits until one of them has stepped aside. */
+export const breakLink = (cluster) => {
+  const { network, hosts } = cluster.world;
+  network.cut(hosts[0].name, hosts[1].name);
+  network.cut(hosts[1].name, hosts[0].name);
+  return cluster.sleep(15_000);
+};
+
+/** Kills the second member, and waits until the others have noticed. */
+export const killMember = (cluster) => {
+  cluster.world.crash(membersOf(cluster.world)[1], 'kill');
+  return cluster.sleep(5000);
+};
+
 const REGISTER = {
   initial: { value: ABSENT },
   step: (state, proof) => {
@@ -90,13 +104,13 @@ const REGISTER = {
  */
 export const startRaces = (
   cluster,
-  { keys = 24, everyMs = 25, kinds = KINDS_OF_KEY, options = {}, coordination } = {},
+  { keys = 24, everyMs = 25, kinds = KINDS_OF_KEY, options = {}, coordination, addresses } = {},
 ) => {
   const { world } = cluster;
   const random = world.random('races');
   const members = membersOf(world);
   const clients = [0, 1, 2].map((at) =>
-    cluster.connect(members[at % members.length], coordination && { coordination }),
+    cluster.connect(members[at % members.length], { coordination, addresses }),
   );
   const calls = [];
   const stopping = new AbortController();

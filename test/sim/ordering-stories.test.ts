@@ -6,6 +6,7 @@ import {
   CLAIMS,
   PLAIN_CALLS,
   assertLinearizable,
+  breakLink,
   failuresIn,
   jitter,
   orderedCluster,
@@ -276,5 +277,75 @@ stories('an ifAbsent put from a slow clock is not hidden by the delete before it
     assert.equal((await db.get('k', { lastWriteWins: true })).text(), 'mine');
   }),
 );
+
+for (const seed of [1, 2, 3]) {
+  stories(
+    `seed ${seed}: a refused claim takes no lock when its paused orderer resumes`,
+    async () => {
+      const cluster = orderedCluster({ seed, nodes: 3 });
+      const [paused, ...others] = cluster.world.hosts;
+      const clients = others.map((host) => clientAt(cluster, host));
+      const keys = Array.from({ length: 90 }, (_, at) => `lock ${at}`);
+      const work = async (key) => {
+        const claims = clients.map((db) => db.put(key, 'taken', { ifAbsent: true }));
+        const winner = (await Promise.allSettled(claims)).findIndex((it) => it.value !== undefined);
+        await clients[winner].delete(key);
+      };
+      await cluster.run(Promise.all(clients.map((db) => db.get('connected'))));
+      paused.clock.pause(700);
+      await cluster.run(Promise.all([...keys.map(work), cluster.sleep(2000)]));
+      const reads = await cluster.run(clients[0].getAll(keys, { r: 3 }));
+      assert.deepEqual(
+        keys.filter((_, at) => reads[at].state === 'found'),
+        [],
+      );
+    },
+  );
+
+  stories(`seed ${seed}: a condition has one winner beside a broken link`, async () => {
+    const cluster = orderedCluster({ seed, nodes: 3 });
+    await cluster.run(breakLink(cluster));
+    assertLinearizable(await raced(cluster, { ...CLAIMS, everyMs: 2, addresses: 'given' }, 300));
+  });
+}
+
+const putLater = async (cluster, db, afterMs, options) => {
+  await cluster.sleep(afterMs);
+  await db.put('k', 'new', options);
+};
+
+stories("a delete that nobody awaits spares its client's next put", () =>
+  besideOrderer(async ({ cluster, clients: [db] }) => {
+    for (const afterMs of [1, 1.5, 2, 3]) {
+      await Promise.all([db.delete('k'), putLater(cluster, db, afterMs)]);
+      assert.deepEqual((await db.get('k')).texts(), ['new'], `${afterMs} ms`);
+      await db.put('k', 'old', { context: (await db.get('k')).context, w: 3 });
+    }
+  }),
+);
+
+stories("a delete is not undone by its client's renewal", () =>
+  besideOrderer(async ({ cluster, clients: [db] }) => {
+    for (const afterMs of [0, 0.5, 1, 1.5, 2]) {
+      const { context } = await db.put('k', 'old', { context: (await db.get('k')).context, w: 3 });
+      const renewal = putLater(cluster, db, afterMs, { context, ifContext: true });
+      await Promise.all([db.delete('k'), renewal.catch(() => {})]);
+      assert.deepEqual((await db.get('k')).texts(), [], `${afterMs} ms`);
+    }
+  }),
+);
+
+stories('an isolated node leaves its client the time to claim a lock elsewhere', async () => {
+  const cluster = orderedCluster({ nodes: 3 });
+  const [isolated] = othersOf(cluster, 'k');
+  const db = cluster.connect(isolated, { coordination: 'server', retriesMax: 0 });
+  await cluster.run(db.get('connected'));
+  cluster.world.cutOff([isolated]);
+  const startedMs = cluster.world.clock.nowMs;
+  const claim = db.put('k', 'mine', { ifAbsent: true });
+  await cluster.run(assert.rejects(claim, { code: 'QUORUM_NOT_MET', retryable: true }));
+  const ms = cluster.world.clock.nowMs - startedMs;
+  assert.ok(ms < 1600, `${ms} ms`);
+});
 
 stories.run();

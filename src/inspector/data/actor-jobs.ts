@@ -27,6 +27,7 @@ const JOBS: Readonly<Record<LongLivedActor | Child | 'node', string>> = {
   shardChange: 'Moves the strong keys of one partition to new acceptors.',
   readiness: 'Tells the peers when this node has caught up, steps aside or stops.',
   aside: 'Routes requests around this node while it is much slower than its peers.',
+  handovers: 'Waits for the node that ordered a partition before a join or leave.',
 };
 
 /** The name may come from the page's address, or from a node of a later release. */

@@ -75,11 +75,11 @@ kinds('every family of Redis commands in the manual has a kind', () => {
   );
 });
 
-kinds('on a healthy cluster no call fails, and only the known results are wrong', () => {
+kinds('on a healthy cluster no call fails, and no result is wrong', () => {
   const troubles = Object.entries(figures).flatMap(([kind, { failures, wrongs }]) =>
     Object.keys({ ...failures, ...wrongs }).map((name) => `${kind}: ${name}`),
   );
-  assert.deepEqual(troubles, ['a delete before a put: later put deleted']);
+  assert.deepEqual(troubles, []);
 });
 
 const put = ({ db, value }, key) => db.put(key, value('new'));
