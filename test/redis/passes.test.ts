@@ -78,9 +78,9 @@ passes('passes at once share what may be read ahead', async () => {
   assert.deepEqual([pagesAtOnce <= 8 * 4 + 24, reply], [true, ':256']);
 });
 
-passes('a flush ends at its first failed delete', async () => {
+passes('a flush ends at its first delete that fails twice', async () => {
   const { deletes, reply } = await run('FLUSHDB', pageOf(70), { deleted: FAILED });
-  assert.deepEqual([deletes, reply], [128, '-UNKNOWN']);
+  assert.deepEqual([deletes, reply], [2 * 128, '-UNKNOWN']);
 });
 
 passes.run();

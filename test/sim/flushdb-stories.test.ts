@@ -167,4 +167,15 @@ story('a flush whose node has crashed is forgotten', async (cluster) => {
   assert.ok(!flushes.isAnyOpen);
 });
 
+story('a flush succeeds beside SETs that two full disks have refused', async (cluster, redis) => {
+  const keys = namesOf('k', 30);
+  await redis(...keys.map((key) => `SET ${key} before`));
+  const finish = await heldFlush(cluster);
+  for (const { disk } of cluster.world.hosts.slice(1)) disk.faults.freeBytes = 32 * 2 ** 20;
+  await cluster.after(3000);
+  assert.match(await redis(...keys.map((key) => `SET ${key} after`)), /^-/);
+  assert.equal(await finish(), '+OK');
+  assert.ok(!(await redis(`MGET ${keys.join(' ')}`)).includes('$before'));
+});
+
 stories.run();
