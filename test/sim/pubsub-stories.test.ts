@@ -329,4 +329,39 @@ stories('the inspector follows a subscription and a message from node to node', 
   );
 });
 
+stories('a subscriber whose node has paused is told so, and misses nothing after that', () => {
+  for (const [pauseMs, resets] of [
+    [500, 0],
+    [1600, 1],
+    [2000, 1],
+    [6000, 1],
+  ]) {
+    const { world, sendOff, open, pass } = setUp();
+    const { watch } = open(0);
+    const heard = [];
+    const hear = ({ rows, caughtUp }) => {
+      heard.push(
+        ...(caughtUp ? ['reset'] : []),
+        ...rows.map(({ values }) => byteString(values[0])),
+      );
+      watch.next(hear);
+    };
+    watch.next(hear);
+    pass(3000);
+    world.hosts[0].clock.pause(pauseMs);
+    const sent = numbers(pauseMs / 20 + 50);
+    let sentAtReset = 0;
+    for (const [at, text] of sent.entries()) {
+      if (!heard.includes('reset') && resets > 0) sentAtReset = at + 1;
+      sendOff(1, text);
+      pass(20);
+    }
+    assert.equal(heard.filter((it) => it === 'reset').length, resets, `${pauseMs} ms`);
+    assert.deepEqual(
+      sent.slice(sentAtReset).filter((it) => !heard.includes(it)),
+      [],
+    );
+  }
+});
+
 stories.run();

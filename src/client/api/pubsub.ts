@@ -17,7 +17,7 @@ export type Message =
       text(): string;
       readonly reset?: undefined;
     }
-  /** The subscription was lost and is open again. Messages may have been missed. */
+  /** The subscription was lost and is open again, or its node has paused. Messages may have been missed. */
   | { readonly reset: true };
 
 /** A pattern may match channels that are not UTF-8, which must not end the subscription. */

@@ -7,7 +7,7 @@ import type { Timer } from '../../../ports/clock.ts';
 import type { NodeBasics } from '../../runtime/capability/capability.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
 
-type Dependencies = Pick<NodeBasics, 'config' | 'clock' | 'state' | 'trace' | 'tell'> & {
+type Dependencies = Pick<NodeBasics, 'config' | 'clock' | 'state' | 'trace' | 'tell' | 'events'> & {
   readonly deadlines: Pick<Deadlines, 'nowMs'>;
 };
 
@@ -34,13 +34,14 @@ export class Stalls implements DeadlineClock {
 
   /** Call at least once in `detectorTickMs`. */
   look(): void {
-    const { config, deadlines, trace, tell } = this.#dependencies;
+    const { config, deadlines, events, trace, tell } = this.#dependencies;
     const nowMs = deadlines.nowMs();
     const ms = nowMs - this.#lookedAtMs;
     this.#lookedAtMs = nowMs;
     if (ms < Math.min(GAP_TICKS_MIN * config.detectorTickMs, this.#stallMs)) return;
     this.#gaps = [...this.#gaps, { ms, untilTurn: this.#turn + CATCH_UP.turns }];
     if (this.#timer === undefined && !this.#isClosed) this.#awaitTurn();
+    if (ms >= config.suspicion.downAfterMs && !this.#isClosed) events.resumed();
     if (ms < this.#stallMs) return;
     // A stopped node no longer calls `look` regularly, so a gap then proves no stall.
     if (!this.#isClosed) trace.log('warn', 'node.stalled', { ms: Math.round(ms) });

@@ -22,6 +22,8 @@ export type MailboxReader = Pick<Holder, 'unreadMs'> & {
   read(): void;
   /** Ends the subscription, because the node has stopped serving. */
   end(): void;
+  /** Tells the client that it may have missed messages. The Redis protocol has no way to say so. */
+  reportGap?(): void;
 };
 
 /** Publishers wait while a mailbox's `unofferedBytes` exceed this share of a client's buffer. */
@@ -65,6 +67,10 @@ export class Mailboxes implements Pool {
     const mailbox = new Mailbox(this, reader);
     this.#open.add(mailbox);
     return mailbox;
+  }
+
+  reportGap(): void {
+    for (const { reader } of this.#open) reader.reportGap?.();
   }
 
   /** Returns whether publishers must wait for this node. If so, `resume` is called later. */

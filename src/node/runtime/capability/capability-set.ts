@@ -28,6 +28,7 @@ export class CapabilitySet {
     peerHeard: this.#emitter('peerHeard'),
     phaseChanged: this.#emitter('phaseChanged'),
     healthChanged: this.#emitter('healthChanged'),
+    resumed: this.#emitter('resumed'),
     recordChanged: this.#emitter('recordChanged'),
     valuesExpired: this.#emitter('valuesExpired'),
     recordsLost: this.#emitter('recordsLost'),

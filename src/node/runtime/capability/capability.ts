@@ -78,6 +78,8 @@ export type NodeEvents = {
   phaseChanged(): void;
   /** The failure detector has re-evaluated all peers. */
   healthChanged(): void;
+  /** This process runs again after a pause in which peers may have found it down. */
+  resumed(): void;
   /** The record of `key` has changed here, or is gone. This runs for every write. */
   recordChanged(key: Key, place: RecordPlace): void;
   /** The sweep has found an expired value of `key`. Expiry does not change the record's hash. */
