@@ -146,10 +146,24 @@ story('a jump of either wall clock fails no write', async (cluster) => {
     for (const each of [clock, host.clock]) {
       each.skewMs = skewMs;
       await cluster.after(2000);
-      wire.sent.length = 0;
       await db.increment('n');
-      assert.equal(wire.sent.filter(({ type }) => type === 'operate').length, 1);
     }
+  }
+  // A node takes its forward jump for a sleep, so one write after that may look late.
+  assert.ok(wire.sent.filter(({ type }) => type === 'operate').length <= 5);
+  assert.equal((await db.get('n')).text(), '4');
+});
+
+story("a late write is not applied after its node's machine has slept", async (cluster, other) => {
+  const [host] = cluster.world.hosts;
+  for (const [key, write] of Object.entries(WRITES)) {
+    const { db, wire } = await clientAt(cluster, host);
+    host.clock.sleep(1000);
+    await cluster.after(2000);
+    wire.upMs = TIMEOUT_MS + 20;
+    await assert.rejects(write(db, key), { code: 'TIMEOUT' }, key);
+    await cluster.after(1000);
+    assert.deepEqual((await other.get(key)).values, [], key);
   }
 });
 
