@@ -3,6 +3,7 @@ import { X509Certificate, createPrivateKey } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { openCredentials } from '../../src/adapters/credentials.ts';
 import { N1_KEY, N2_KEY, OLD_N1_CERT } from '../live/certificates.ts';
 import { suite } from '../suite.ts';
@@ -37,6 +38,8 @@ test('a chain ends with the first expiry on its longest-lived path', () => {
     ['no issuer is known', 2126, ''],
     ['an intermediate', 2090, ISSUER_2090],
     ['an intermediate in the CA file', 2090, '', ROOT_2110 + ISSUER_2090],
+    ['a predecessor in the CA file', 2090, ISSUER_2120, ROOT_2110 + ISSUER_2090],
+    ['both in the CA file', 2110, '', ROOT_2110 + ISSUER_2090 + ISSUER_2120],
     ['the root', 2110, ISSUER_2120, ROOT_2110],
     ['a renewed intermediate', 2120, ISSUER_2090 + ISSUER_2120],
     ['only the old root is trusted', 2080, ISSUER_2120 + CROSS_2085, OLD_ROOT_2080],
@@ -71,6 +74,17 @@ test('a DER file and a chain in reverse order are refused as such', () => {
     [{ tlsCert: LEAF_2126 + ISSUER_2090, tlsKey: N2_KEY }, /key does not belong/],
   ]) {
     assert.throws(() => opened({ tlsCert: LEAF_2126, ...contents }), message);
+  }
+});
+
+test('without a CA file, the chain ends in the CAs that this process trusts', () => {
+  const usual = getCACertificates();
+  setDefaultCACertificates([ROOT_2110]);
+  try {
+    const endsMs = opened({ tlsCert: LEAF_2126 + ISSUER_2120 }).certificateEndsMs();
+    assert.equal(new Date(endsMs).getUTCFullYear(), 2110);
+  } finally {
+    setDefaultCACertificates(usual);
   }
 });
 
