@@ -1,5 +1,13 @@
 import * as assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdtempDisposableSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { compactDataDirectory, verifyDataDirectory } from '../../src/server/offline.ts';
@@ -36,6 +44,23 @@ onLinux('verify and compact read ahead only if the file fits into memory', async
     process.constrainedMemory = constrainedMemory;
     rmSync(dataDir, { recursive: true });
   }
+});
+
+offline('a start removes the copy that an interrupted compaction has left', async () => {
+  using dir = mkdtempDisposableSync(join(tmpdir(), 'coterie-offline-'));
+  const [dataDir, interrupted] = ['data', 'interrupted'].map((name) => join(dir.path, name));
+  {
+    await using node = await startNode({ dataDir, partitions: 1 });
+    await node.client().put('k', 'v');
+  }
+  const filter = (path) => !/lock/i.test(path.slice(dataDir.length));
+  await compactDataDirectory(dataDir, () =>
+    cpSync(dataDir, interrupted, { recursive: true, filter }),
+  );
+  assert.ok(existsSync(join(interrupted, 'compacted', 'coterie.mdb')));
+  await using node = await startNode({ dataDir: interrupted });
+  assert.equal((await node.client().get('k')).text(), 'v');
+  assert.ok(!existsSync(join(interrupted, 'compacted')));
 });
 
 offline.run();
