@@ -62,11 +62,21 @@ type Head = {
   readonly first: readonly FirstVote[];
 };
 
+/** Each change of one shard writes the head again, so the bytes of the other shards' parts are kept. */
+const encodedOnce = <T extends object>(form: Form<T>): Form<T> => {
+  const encoded = new WeakMap<T, Uint8Array>();
+  const encode = (value: T): Uint8Array => new Uint8Array(forms.encodeAs(form, value));
+  return {
+    ...form,
+    write: (writer, value) => writer.raw(encoded.getOrInsertComputed(value, encode)),
+  };
+};
+
 const HEAD = Uint8Array.of(0);
 const head = object<Head>({
   disk: text,
-  epochs: forms.shardEpochs,
-  votes: list(object<ShardVotes>({ shard: forms.shard, votes: forms.votes })),
+  epochs: list(object<ShardEpoch>({ shard: forms.shard, epoch: encodedOnce(forms.epoch) })),
+  votes: list(object<ShardVotes>({ shard: forms.shard, votes: encodedOnce(forms.votes) })),
   lastVoted: list(object<LastVoted>({ shard: forms.shard, epoch: uint })),
   first: list(
     object<FirstVote>({
