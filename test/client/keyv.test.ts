@@ -147,4 +147,49 @@ keyv('with one owner left, nothing is read from it and nothing is written', () =
   }, 5),
 );
 
+const manyKeys = Array.from({ length: 700 }, (_, at) => `k${at}`);
+
+/** Delays each request by `ms`, and returns the most that were in flight at once. */
+const slowed = ({ after }, { link }, ms) => {
+  const { send } = link;
+  const flights = { now: 0, most: 0 };
+  link.send = async (request, reply) => {
+    flights.most = Math.max(flights.most, ++flights.now);
+    await after(ms);
+    flights.now -= 1;
+    send(request, reply);
+  };
+  return flights;
+};
+
+keyv('a burst outlasts the timeout, sends few keys at a time, and keeps the order', () =>
+  simulated(async (cluster) => {
+    const connection = cluster.connect(0, 0, { timeoutMs: 1000 });
+    const store = new KeyvCoterie(connection.client);
+    const flights = slowed(cluster, connection, 200);
+    const setting = store.setMany(manyKeys.map((key) => ({ key, value: 'first' })));
+    const deleting = store.delete('k698').catch((error) => error);
+    await cluster.after(600);
+    assert.ok(flights.most <= 256, `${flights.most} requests`);
+    const startedMs = cluster.world.clock.nowMs;
+    await store.set('k699', 'second');
+    assert.ok(cluster.world.clock.nowMs - startedMs < 500, 'a later write does not wait its turn');
+    assert.deepEqual([new Set(await setting), await deleting], [new Set([true]), true]);
+    assert.deepEqual(await store.getMany(['k697', 'k698', 'k699']), ['first', undefined, 'second']);
+  }),
+);
+
+keyv('a burst ends after one timeout if no write succeeds', () =>
+  simulated(async (cluster) => {
+    const connection = cluster.connect(0, 0, { timeoutMs: 1000 });
+    const errors = [];
+    const store = new KeyvCoterie(connection.client).on('error', ({ code }) => errors.push(code));
+    connection.link.send = () => {};
+    const startedMs = cluster.world.clock.nowMs;
+    const results = await store.setMany(manyKeys.map((key) => ({ key, value: 'v' })));
+    assert.deepEqual([new Set(results), errors], [new Set([false]), ['TIMEOUT']]);
+    assert.ok(cluster.world.clock.nowMs - startedMs < 1100);
+  }),
+);
+
 keyv.run();

@@ -15,9 +15,13 @@ class Store {
   }
 }
 
+class Session {
+  cookie = { maxAge: 3_600_000 };
+}
+
 const serverOf = (cluster, { at = 0, skewMs = 0, prefix = 'session:' } = {}) => {
   const connection = cluster.connect(at, skewMs);
-  const store = new (coterieStore({ Store }))(connection.client, { prefix });
+  const store = new (coterieStore({ Store, Session }))(connection.client, { prefix });
   const [get, set, destroy] = ['get', 'set', 'destroy'].map((name) =>
     promisify(store[name].bind(store)),
   );
@@ -201,6 +205,36 @@ logouts('a save is one read and one unconditional put', () =>
     );
     await set('a', session);
     assert.deepEqual(sent, ['get', 'put']);
+  }),
+);
+
+logouts("a new session that its request has saved does not return, unlike a program's object", () =>
+  simulatedStrong(async (cluster) => {
+    for (const prefix of PREFIXES) {
+      const [one, other] = twoServers(cluster, prefix);
+      for (const [sid, session] of Object.entries({
+        own: new Session(),
+        plain: { ...new Session() },
+      })) {
+        await one.set(sid, session);
+        await one.set(sid, Object.assign(session, { user: 'ada' }));
+        assert.equal((await other.get(sid)).user, 'ada');
+        await other.destroy(sid);
+        await one.set(sid, session);
+        assert.equal((await other.get(sid)) === null, sid === 'own', prefix + sid);
+      }
+    }
+  }),
+);
+
+logouts('a new session that has merely expired since its first save is saved again', () =>
+  simulated(async (cluster) => {
+    const [one, other] = twoServers(cluster, 'session:');
+    const session = Object.assign(new Session(), { cookie: { maxAge: 300 } });
+    await one.set('brief', session);
+    await cluster.after(400);
+    await one.set('brief', Object.assign(session, { cookie: { maxAge: 60_000 } }));
+    assert.notEqual(await other.get('brief'), null);
   }),
 );
 

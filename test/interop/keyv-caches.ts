@@ -179,4 +179,17 @@ it('5 and 6 cannot share a store', ({ cache, store }) => {
   assert.throws(() => cache(6, { store: shared }), /Keyv 5 and Keyv 6 cannot share a store/);
 });
 
+for (const version of [5, 6]) {
+  it(`Keyv ${version} sets and deletes 12,000 keys at once, and answers for each`, async (all) => {
+    const cache = all.cache(version, { namespace: 'many' });
+    const keys = Array.from({ length: 12_000 }, (_, at) => `k${at}`);
+    const entries = [...keys, 'x'.repeat(2000)].map((key) => ({ key, value: 1 }));
+    assert.deepEqual(await cache.setMany(entries), [...keys.map(() => true), false]);
+    assert.equal(all.errors.length, 1);
+    const deleted = await cache.deleteMany([...keys, 'absent']);
+    assert.deepEqual(deleted, version === 5 ? true : [...keys.map(() => true), false]);
+    assert.deepEqual([await all.keys(), all.errors.length], [[], 1]);
+  });
+}
+
 caches.run();
