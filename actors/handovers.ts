@@ -6,7 +6,7 @@
  *                      │  ▲
  *                      └──┘ another claim, or an ask ends: confirmed, timed out or abandoned
  */
-import { assign, raise, setup } from 'xstate';
+import { assign, setup } from 'xstate';
 import type { NodeId } from '../src/core/base/ids.ts';
 import type { Claim } from '../src/wire/handover-messages.ts';
 
@@ -25,14 +25,14 @@ export type HandoversEvent =
   | { readonly type: 'ask.abandoned' | 'ask.due'; readonly request: number };
 
 export type HandoversPorts = {
-  /** Holds the writes of the partitions, and answers with `ask.confirmed` or not at all. */
+  /** Holds the writes of the partitions. `ask.due` follows after `patienceMs`, whatever the node says. */
   ask(ask: Ask): void;
   end(request: number, outcome: Outcome): void;
   /** Abandons the asks that a crash of this actor has left. */
   abandonAll(): void;
 };
 
-export type HandoversInput = { readonly ports: HandoversPorts; readonly patienceMs: number };
+export type HandoversInput = { readonly ports: HandoversPorts };
 
 type HandoversContext = HandoversInput & { readonly asks: readonly Omit<Ask, 'claims'>[] };
 
@@ -45,7 +45,6 @@ export const handoversMachine = setup({
     input: {} as HandoversInput,
     events: {} as HandoversEvent,
   },
-  delays: { patience: ({ context }) => context.patienceMs },
   guards: {
     isOpen: ({ context, event }) =>
       context.asks.some(
@@ -61,9 +60,6 @@ export const handoversMachine = setup({
       return { asks: [...context.asks, { request, node }] };
     }),
     ask: ({ context, event }) => context.ports.ask(event as Ask),
-    limitWait: raise(({ event }) => ({ type: 'ask.due' as const, request: event.request }), {
-      delay: 'patience',
-    }),
     forget: assign(({ context, event }) => ({
       asks: context.asks.filter(({ request }) => request !== event.request),
     })),
@@ -76,12 +72,12 @@ export const handoversMachine = setup({
   initial: 'idle',
   states: {
     idle: {
-      on: { 'partitions.claimed': { target: 'asking', actions: ['record', 'ask', 'limitWait'] } },
+      on: { 'partitions.claimed': { target: 'asking', actions: ['record', 'ask'] } },
     },
     asking: {
       always: { guard: 'noAskLeft', target: 'idle' },
       on: {
-        'partitions.claimed': { actions: ['record', 'ask', 'limitWait'] },
+        'partitions.claimed': { actions: ['record', 'ask'] },
         'ask.confirmed': ending('confirmed'),
         'ask.due': ending('timed_out'),
         'ask.abandoned': ending('abandoned'),
