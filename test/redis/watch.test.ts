@@ -117,11 +117,22 @@ watch('an old watch makes EXEC nil', () => {
   assert.deepEqual([client.heard().at(-1), asked.length], [NIL_EXEC, 0]);
 });
 
-watch('a later WATCH of several keys is an error, and EXEC runs nothing', () => {
-  for (const keys of ['k a', 'a b', ['k', '']]) {
-    const { client, asked } = watching();
-    client.send('WATCH k k', Array.isArray(keys) ? ['WATCH', ...keys] : `WATCH ${keys}`, ...WRITE);
-    assert.deepEqual([client.heard(), asked], [['+OK', '-ERR', '+OK', '+QUEUED', NIL_EXEC], []]);
+watch('after a WATCH of several keys, EXEC fails and runs nothing, however late it comes', () => {
+  for (const earlier of [[], ['WATCH k k']]) {
+    for (const keys of [
+      ['k', 'a'],
+      ['a', 'b'],
+      ['k', ''],
+    ]) {
+      const { client, asked, time } = portWith();
+      client.send(...earlier);
+      asked.pop()?.answer(V1);
+      client.send(['WATCH', ...keys]);
+      time.advance(4000);
+      client.send(...WRITE);
+      const heard = [keys.includes('') ? '-ERR' : '+OK', '+OK', '+QUEUED', '-CROSSSLOT'];
+      assert.deepEqual([client.heard().slice(earlier.length), asked], [heard, []]);
+    }
   }
 });
 
@@ -137,8 +148,11 @@ const SCRIPTS = {
     'WATCH a | SELECT 1 | a > a | a > a': ['nil', 'guards a'],
     'WATCH a x | b > b | b > b': ['nil', 'guards b'],
     'WATCH a x | WATCH a | b > b | b > b': ['nil', 'guards b'],
-    'WATCH old | WATCH a b | > a | WATCH a b | > a b': ['nil', 'guards a'],
-    'WATCH old x | WATCH a b | > a | WATCH a b | > a b': ['nil', 'guards a'],
+  },
+  'a WATCH of several keys fails only its own transaction': {
+    'WATCH a b | > a | > a | a > a': ['CROSSSLOT', 'unguarded', 'guards a'],
+    'WATCH old | WATCH a b | > c | > c': ['CROSSSLOT', 'unguarded'],
+    'WATCH a b | UNWATCH | > a': ['unguarded'],
   },
   'a transaction that names two watched keys is CROSSSLOT': {
     'a b > a b | b > b': ['CROSSSLOT', 'guards b'],
@@ -205,54 +219,6 @@ watch('a denied second key is an error, and EXEC runs nothing', () => {
   client.send('WATCH secret', ...WRITE);
   assert.deepEqual(client.heard(), ['+OK', '+OK', '-NOPERM', '+OK', '+QUEUED', NIL_EXEC]);
   assert.deepEqual(asked, []);
-});
-
-watch('a WATCH of several keys guards the first, but no transaction that comes much later', () => {
-  for (const [pauseMs, expected] of [
-    [1000, 'k: keyversion set'],
-    [4000, 'k: set'],
-  ]) {
-    const { client, asked, time, texts } = portWith();
-    client.send('WATCH k a');
-    asked.pop().answer(V1);
-    time.advance(pauseMs);
-    client.send(...WRITE);
-    assert.deepEqual([client.heard()[0], texts()], ['-ERR', [expected]]);
-  }
-});
-
-watch('a client that ignores the error of such a WATCH stays guarded', () => {
-  for (const [commands, expected] of [
-    [['GET k'], ['k: keyversion set']],
-    [['WATCH k'], ['k: keyversion set']],
-    [['WATCH b'], []],
-    [['WATCH b c', 'GET b'], []],
-  ]) {
-    const { client, asked, time, texts } = portWith();
-    client.send('WATCH k a');
-    asked.pop().answer(V1);
-    client.send(...commands);
-    asked.pop()?.answer(V1, null);
-    time.advance(4000);
-    client.send(...WRITE);
-    assert.deepEqual(texts(), expected, commands.join());
-  }
-});
-
-watch('the time of a WATCH of several keys counts from the last of them', () => {
-  for (const [pauseMs, expected] of [
-    [2000, []],
-    [4000, ['k: set']],
-  ]) {
-    const { client, asked, time, texts } = portWith();
-    client.send('WATCH k a');
-    asked.pop().answer(V1);
-    time.advance(2000);
-    client.send('WATCH b c');
-    time.advance(pauseMs);
-    client.send(...WRITE);
-    assert.deepEqual(texts(), expected);
-  }
 });
 
 watch('the guard does not count against the limit of a transaction', () => {
