@@ -33,7 +33,7 @@ export const connect: typeof connectWithDefaults = (seeds, options) =>
   connectWithDefaults(seeds, { timeoutMs: TIMEOUT_MS, ...options });
 
 /**
- * Starts a node, which is temporary without `dataDir`, and silent without `logTo` or `logLevel`.
+ * Starts a node with a port. It is temporary without `dataDir`, and silent without `logTo` or `logLevel`.
  * `config.suspicion` replaces the whole group, so `{}` selects the product's failure detection.
  */
 export const startNode = async ({ config, ...options }: Options = {}): Promise<RunningNode> => {
@@ -41,6 +41,7 @@ export const startNode = async ({ config, ...options }: Options = {}): Promise<R
   const coterie = await import('../src/index.ts');
   const node = await coterie.startNode({
     temporary: options.dataDir === undefined,
+    listen: '127.0.0.1:0',
     logLevel: options.logTo === undefined ? 'silent' : 'info',
     config: { ...PATIENT, ...config, links: { handshakeTimeoutMs: TIMEOUT_MS, ...config?.links } },
     ...options,

@@ -16,7 +16,10 @@ export type NodeOptions = {
   readonly temporary?: false | undefined;
   /** The node's stable name; by default the one in `dataDir`, or a random one. */
   readonly id?: string | undefined;
-  /** `host:port`; port 0 picks a free port. Default: a free port on 127.0.0.1. */
+  /**
+   * `host:port`; port 0 picks a free port. By default a lone node has no port. One with peers, with
+   * `advertise` or with `temporary` takes a free port on 127.0.0.1.
+   */
   readonly listen?: string | undefined;
   /** `host:port` of the admin listener, which serves the inspector; none if absent or `off`. */
   readonly admin?: string | undefined;
