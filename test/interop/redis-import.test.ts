@@ -54,8 +54,10 @@ const run = async (from, flags = [], variables = {}) => {
 
 const reportOf = async (from, flags = [], variables = {}) => {
   const { code, stdout, stderr } = await run(from, ['--json', ...flags], variables);
-  assert.deepEqual([code, stderr], [0, '']);
-  return JSON.parse(stdout);
+  const report = JSON.parse(stdout);
+  if (report.skipped.length === 0) assert.deepEqual([code, stderr], [0, '']);
+  else assert.deepEqual([code, /the import is incomplete/.test(stderr)], [3, true]);
+  return report;
 };
 
 const assertFails = async (running, exitCode, message) => {
@@ -162,6 +164,7 @@ importing('a second run replaces each key whole, and leaves other keys alone', a
     bytes: 5,
     gone: 0,
     cacheFull: 0,
+    fieldTtlsDropped: 0,
     skipped: [],
     notes: [],
   };
@@ -213,7 +216,7 @@ importing('lists what it skips, and keeps what the cluster has under those names
     'SET fine 1',
   ]);
   const { code, stdout } = await run(redis.url);
-  assert.equal(code, 0);
+  assert.equal(code, 3);
   assert.deepEqual(stdout.trim().split('\n').toSorted(), [
     `1 key copied from ${redis.url}/0, 6 skipped`,
     'skipped "": a key must have 1 to 1024 bytes, found 0',
@@ -246,6 +249,24 @@ importing('skips and names the keys of other cluster nodes, and fails at the end
   assert.deepEqual([code, await target.call('DBSIZE')], [4, ':200']);
 });
 
+importing('fails at the end if the fields of a hash had TTLs', async () => {
+  await source.call('HSET h lasting 1 brief 2');
+  // The Redis of these tests has no HPTTL.
+  const withTtls = (ttls) =>
+    listen((socket) => {
+      const server = connect(new URL(redis.url).port, '127.0.0.1');
+      socket.on('close', () => server.destroy()).pipe(server);
+      createInterface({ input: server, crlfDelay: Infinity }).on('line', (line) =>
+        socket.write(`${line.includes("unknown command 'HPTTL'") ? ttls : line}\r\n`),
+      );
+    });
+  using lasting = await withTtls('*2\r\n:-1\r\n:-1');
+  assert.equal((await reportOf(lasting.url)).fieldTtlsDropped, 0);
+  using brief = await withTtls('*2\r\n:-1\r\n:5000');
+  await assertFails(run(brief.url), 3, /incomplete: the field TTLs of 1 key dropped/);
+  assert.equal(await target.call('HLEN h'), ':2');
+});
+
 importing('warns of a replica that has lost its primary', async () => {
   using primary = await listen((socket) => socket.destroy());
   await source.pipeline(['SET k v', `REPLICAOF 127.0.0.1 ${new URL(primary.url).port}`]);
@@ -266,16 +287,14 @@ importing('shortens a huge name, and says when its pattern matches nothing', asy
 
 importing('takes one database and a pattern, and names the other databases', async () => {
   await source.pipeline(['SET a0 0', 'SELECT 3', 'MSET a3 3 b3 3', 'SELECT 0']);
-  const { notes } = await reportOf(`${redis.url}/3`, ['--match', 'a*']);
-  assert.match(
-    notes.join('\n'),
-    /^database 0, with 1 key, was not read.*\n.*to database 0\. .*--db.*$/,
-  );
+  await assertFails(run(`${redis.url}/3`), 2, /as in --db 3/);
+  const { notes } = await reportOf(`${redis.url}/3`, ['--match', 'a*', '--db', '0']);
+  assert.match(notes.join(), /^database 0, with 1 key, was not read.* and add --db 0$/);
   assert.deepEqual(await target.call('KEYS *'), ['*', '$a3']);
   await reportOf(`${redis.url}/3`, ['--db', '4']);
   const replies = await target.pipeline(['SELECT 4', 'MGET a3 b3', 'SELECT 0', 'DBSIZE']);
   assert.deepEqual(replies, ['+OK', ['*', '$3', '$3'], '+OK', ':1']);
-  await assertFails(run(`${redis.url}/99`), 3, /SELECT failed: ERR DB index/);
+  await assertFails(run(`${redis.url}/99`, ['--db', '0']), 3, /SELECT failed: ERR DB index/);
 });
 
 importing('logs in, also over TLS and as a user who may only read some keys', async () => {

@@ -47,17 +47,17 @@ commands('set overwrites, and get and explain tell the expiry', async () => {
   await says('ttl k', 1, '-2\n', /not found/);
 });
 
-commands('a duration needs a unit, except where a release took ms', async () => {
+commands('a duration needs a unit', async () => {
   for (const line of [
     'set u v --ttl 60',
     'list push u v --ttl 60',
+    'set add u v --ttl 60000',
+    'put u v --ttl 60',
     'sorted-set add u v 1 --ttl 60',
     'lease lock:u --wait 60 -- true',
   ]) {
     await says(line, 2, '', /expected a duration with a unit/);
   }
-  await says('set add u v --ttl 60000', 0, '1 added\n', /means 60000 milliseconds/);
-  await says('put brief v --ttl 60', 0, /^applied/, /means 60 milliseconds\. Write 60s/);
   await says('put brief v --ttl 60ms', 0, /^applied/);
   await says('help set', 0, /--ttl <duration>/);
 });

@@ -204,7 +204,7 @@ restores('a partial backup is called that, and restores with 0', () =>
     assert.match(stdout, /holds only 14 of 16 partitions.*\n.*--partial.* in 1 partition\n/);
     const report = JSON.parse((await cli(['restore', copy, '--yes', '--json'], url)).stdout);
     assert.deepEqual([report.incompletePartitions, report.absentPartitions], [[3], [14, 15]]);
-    const whole = await cli(['restore', copy, '--partition', '0-2'], url);
+    const whole = await cli(['restore', copy, '--partition', '0-2', '--yes'], url);
     assert.doesNotMatch(whole.stdout, /partition/);
   }),
 );
@@ -232,7 +232,7 @@ restores('a selection merges only its keys, and newer writes are pointed out', (
     await db.delete('k290');
     await db.put('k5', 'newer');
     assert.match((await run('--yes')).stdout, /\n2 keys had newer writes.*--overwrite/);
-    const none = await run('--prefix', 'x');
+    const none = await run('--prefix', 'x', '--yes');
     assert.deepEqual([none.code, /no key of the backup matches/.test(none.stderr)], [1, true]);
   }),
 );
@@ -264,13 +264,16 @@ for (const [name, write] of Object.entries(FIRST_WRITES)) {
   );
 }
 
-restores('deleted keys need no confirmation, and neither does a selection', () =>
+restores('deleted keys need no confirmation, but a selection does once there are keys', () =>
   withNode(async ({ url }, db) => {
     await db.set('trial', 'v');
     await db.delete('trial');
-    for (const flags of [[], ['--key=k1'], ['--prefix=k'], ['--db=0'], ['--partition=1']]) {
-      const { code, stderr } = await cli(['restore', folder, '--json', ...flags], url);
-      assert.deepEqual([code, stderr], [0, ''], flags.join());
+    const first = await cli(['restore', folder, '--json'], url);
+    assert.deepEqual([first.code, first.stderr], [0, '']);
+    for (const flag of ['--key=k1', '--prefix=k', '--db=0', '--partition=1']) {
+      const { code, stderr } = await cli(['restore', folder, flag], url);
+      assert.deepEqual([code, IN_USE.test(stderr)], [3, true], flag);
+      assert.equal((await cli(['restore', folder, flag, '--yes'], url)).code, 0, flag);
     }
   }),
 );

@@ -1,4 +1,4 @@
-/** Stops an unconfirmed restore of a whole backup into a cluster that is in use. */
+/** Stops an unconfirmed merge of a backup into a cluster that is in use. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { systemClock } from '../../adapters/system-clock.ts';
 import { CoterieError } from '../../client/index.ts';
