@@ -56,6 +56,7 @@ export type { NearCache } from './api/near-cache.ts';
 export type { NearCacheStats } from './api/cache-reader.ts';
 export type { Message } from './api/pubsub.ts';
 export type { Range, Row } from './api/ranges.ts';
+export type { PutManyError, PutManyResults } from './api/put-many.ts';
 export type { Entries, SetManyError } from './api/set-many.ts';
 export { sortKey, sortKeyParts } from './datatypes/sort-keys.ts';
 export type { SortKeyPart } from './datatypes/sort-keys.ts';

@@ -1,6 +1,6 @@
 /** The value that the session store keeps under a session's key, and the timestamp of a rewrite. */
 import type { Values } from './calls/values.ts';
-import { json } from './datatypes/codecs.ts';
+import { json, text } from './datatypes/codecs.ts';
 import type { Codec } from './datatypes/codecs.ts';
 import { CLOCK_SKEW_MS_MAX, lastWriteMs } from './newest-writes.ts';
 
@@ -24,7 +24,11 @@ export type Stored = {
   readonly session: SessionData;
 };
 
-export const codec: Codec<Stored> = json<Stored>();
+/** Like other stores, this one writes whatever `JSON.stringify` makes of a session. */
+export const codec: Codec<Stored> = {
+  encode: (stored) => text.encode(JSON.stringify(stored)),
+  decode: json<Stored>().decode,
+};
 
 /** Returns undefined unless the value has the form that this store writes. */
 export const sessionIn = (read: Values): SessionData | undefined => {

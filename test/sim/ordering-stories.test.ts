@@ -185,7 +185,8 @@ stories('a delete with a context is ordered with the operations of a typed key',
       const { context } = await db.get('k');
       const saving = other.operate('k', [['set', 'new', 'xx']]);
       await cluster.sleep(round / 10);
-      await Promise.all([db.delete('k', { context }), saving]);
+      // Without a condition, the delete removes a save that comes first.
+      await Promise.all([db.delete('k', { context, r: 1 }), saving]);
       assert.deepEqual((await db.get('k')).values, []);
     }
   }),

@@ -6,7 +6,7 @@ import type { Ttl } from '../datatypes/temporal.ts';
 export type OperationOptions = {
   /** Deadline of the whole operation, retries included, 1–600,000 ms. */
   readonly timeoutMs?: number | undefined;
-  /** Count real owners only, no stand-ins: R + W > N then reads your own writes. */
+  /** Count only the key's owners, and no fallbacks. With R + W > N, you then read your own writes. */
   readonly strict?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
   /** W3C Trace Context of the parent span; the inspector's spans become part of its trace. */
@@ -48,15 +48,21 @@ export type PutOptions = OperationOptions &
     readonly lastWriteWins?: boolean | undefined;
     /**
      * Time of the write, ms since 1970, rounded down. It matters where the newest wins or a prefix
-     * gives a time-to-live. Default: when it is sent, by this machine's clock, or the nodes' if that
+     * gives a TTL. Default: when it is sent, by this machine's clock, or the nodes' if that
      * is far off. At most an hour ahead; a put dated back by more than 10 minutes cannot be retried.
      */
     readonly writtenAtMs?: number | undefined;
     /** The value's TTL, in ms or as a `Duration`. `Infinity` overrides the default of its prefix. */
     readonly ttlMs?: Ttl | undefined;
-    /** Refuse (CONDITION_NOT_MET) if there is a value. Two may succeed, unless the key is strong. */
+    /**
+     * Fail with CONDITION_NOT_MET if the key has a value. In a healthy site a condition has one
+     * winner. In a fault or between sites two may succeed, unless the key is strong.
+     */
     readonly ifAbsent?: boolean | undefined;
-    /** Refuse (CONDITION_NOT_MET) if there is something `context` has not seen. Likewise. */
+    /**
+     * Fail with CONDITION_NOT_MET if the key has a write that `context` has not seen, with the same
+     * guarantee as `ifAbsent`. An expiry does not count as a write, unless the key is strong.
+     */
     readonly ifContext?: boolean | undefined;
   };
 export type WriteOptions = PutOptions & {
@@ -145,7 +151,10 @@ export type NearCacheOptions = {
 export type Merge = (siblings: readonly Uint8Array[]) => ValueInput;
 /** Makes the next value. */
 export type Change<Seen> = (seen: Seen) => ValueInput | Promise<ValueInput>;
-/** Gets `undefined` if there is no key, and returns `undefined` to write nothing. */
+/**
+ * Gets `undefined` if there is no key, and returns `undefined` to write nothing. If it edits its
+ * argument, it must return that.
+ */
 export type Modification<Old, New = Old> = (
   old: Old | undefined,
 ) => New | undefined | PromiseLike<New | undefined>;

@@ -158,7 +158,7 @@ story('putMany warns once if puts fail and nobody looks', async ({ client }, { a
   } finally {
     process.emitWarning = emitWarning;
   }
-  assert.match(warnings.join('\n'), /^coterie: 1 of 1 puts .*setMany.*$/);
+  assert.match(warnings.join('\n'), /^coterie: 1 of 1 puts .*Await putMany.*$/);
 });
 
 calls('a lifetime or a bound in the place of options is refused', async () => {

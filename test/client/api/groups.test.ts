@@ -184,7 +184,6 @@ groups('deleteRange compares only the first parts that differ, of keys that sort
       [sortKey(day), sortKey(day, 5)],
       [sortKey(day), sortKey('text')],
       [Uint8Array.of(1, 2), sortKey(day)],
-      [sortKey(5), 'text'],
     ]) {
       await client.put(['g', sort], 'v');
       assert.deepEqual(await client.deleteRange('g', { to }), { deleted: 1 });

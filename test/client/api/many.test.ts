@@ -107,7 +107,7 @@ many('refuses an option of one entry, which would be ignored', () => {
 
 many('begins when it is called, also for those who never look at the results', async () => {
   const w = world();
-  await w.client.putMany(ENTRIES);
+  w.client.putMany(ENTRIES);
   await w.clock.advance(0);
   assert.deepEqual(typesHeard(w), ['put-many']);
   answer(w.dialled[0], failed('INTERNAL'));
@@ -120,7 +120,7 @@ many('begins when it is called, also for those who never look at the results', a
 many('has a few batches under way at a time, and asks for the next when one is done', async () => {
   const w = world();
   const entries = Array.from({ length: 32 * 7 }, (_, i) => ({ key: `k${i}`, value: 'x' }));
-  await w.client.putMany(entries);
+  w.client.putMany(entries);
   for (const heard of [4, 5, 6, 7, 7]) {
     await w.clock.advance(0);
     assert.equal(typesHeard(w).length, heard);
@@ -135,7 +135,7 @@ many('has a few batches under way at a time, and asks for the next when one is d
 
 many('asks for fewer at a time after a busy node refused some', async () => {
   const w = world();
-  await w.client.putMany(Array.from({ length: 128 * 7 }, (_, i) => ({ key: `k${i}`, value: 'x' })));
+  w.client.putMany(Array.from({ length: 128 * 7 }, (_, i) => ({ key: `k${i}`, value: 'x' })));
   await w.clock.advance(0);
   const { heard, say } = w.dialled[0]!;
   const end = async (batch: number, reply: AppliedReply | FailedReply): Promise<void> => {
@@ -227,7 +227,7 @@ many('tells each once, though a node answers one twice and one that nobody asked
 many('sends large values in messages of their own, which a node takes', async () => {
   const w = world();
   const value = new Uint8Array(600 * 1024);
-  await w.client.putMany(['a', 'b', 'c'].map((key) => ({ key, value })));
+  w.client.putMany(['a', 'b', 'c'].map((key) => ({ key, value })));
   await w.clock.advance(0);
   assert.deepEqual(typesHeard(w), ['put-many', 'put-many', 'put-many']);
 });

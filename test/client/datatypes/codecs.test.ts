@@ -108,7 +108,7 @@ codecs('JSON refuses a Map or a Set, wherever it is', () => {
   ]) {
     assert.throws(() => encode(value), /^TypeError: JSON cannot encode a (Map|Set)/);
   }
-  assert.throws(() => encode([new Holder()]), /a Set, found at "tags"/);
+  assert.throws(() => encode([new Holder()]), /a Set, found at value\[0\]\.tags/);
 });
 
 codecs('JSON writes what toJSON makes of a Map, and ignores what it hides', () => {

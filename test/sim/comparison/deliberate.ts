@@ -11,4 +11,10 @@ export type Deliberate = {
 /** The list is about this release. Empty it when you add the next to `RELEASES`. */
 export const SINCE = 'f57984e1';
 
-export const DELIBERATE: readonly Deliberate[] = [];
+export const DELIBERATE: readonly Deliberate[] = [
+  {
+    cells: / \/ delete with a context \/ (median ms|slowest ms|peer bytes)$/,
+    reason: 'The delete is conditional, so its orderer reads R replicas first.',
+    changelog: 'The check costs a round trip between nodes',
+  },
+];
