@@ -19,7 +19,7 @@ documents.before(async () => {
     '--partitions',
     '8',
     '--strong',
-    'name:,lock:,stock:,payment:',
+    'name:,lock:,stock:,payment:,invite:',
   ]);
 });
 
