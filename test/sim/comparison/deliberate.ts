@@ -17,4 +17,9 @@ export const DELIBERATE: readonly Deliberate[] = [
     reason: 'The delete is conditional, so its orderer reads R replicas first.',
     changelog: 'The check costs a round trip between nodes',
   },
+  {
+    cells: /^alone, values of 50 kB \/ a delete before a put \/ (peer|disk) bytes$/,
+    reason: 'The later put now survives, so its value is stored again beside the tombstone.',
+    changelog: 'that is not awaited no longer removes',
+  },
 ];
