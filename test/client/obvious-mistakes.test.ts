@@ -2,6 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { runInNewContext } from 'node:vm';
 import { addWinsMap, bytes, cbor, json, lastWriteWins, sortKey } from '../../src/client/index.ts';
+import { parsePrefixDefaults } from '../../src/node/requests/coordinator/prefix-defaults.ts';
 import { suite } from '../suite.ts';
 import { simulated, simulatedStrong } from './simulated.ts';
 
@@ -121,6 +122,7 @@ story('an edit in place must be returned', async (db) => {
     await lists.set('k', [1]);
     for (const change of [
       (list) => list.push(2),
+      (list) => list.push(NaN),
       (list) => void list.pop(),
       async (list) => list.pop(),
     ]) {
@@ -285,6 +287,36 @@ mistakes('it needs no quorum for its condition, and only a quarter of its time',
     world.clock.advance(5000);
     await db.delete('k', { context, w: 1 });
   }),
+);
+
+story(
+  "it spares the next holder's lock if its own first try is answered late",
+  async (_, cluster) => {
+    const [{ client: db, link }, { client: next }] = [cluster.connect(0), cluster.connect(1)];
+    await db.setIfAbsent('lock', 'mine');
+    const { context } = await db.get('lock');
+    const { send } = link;
+    link.send = (request, reply) => send(request, request.onlyIf === 'seen' ? () => {} : reply);
+    const releasing = db.delete('lock', { context });
+    await cluster.after(100);
+    assert.equal(await next.setIfAbsent('lock', 'next holder'), true);
+    await releasing;
+    assert.equal((await db.get('lock')).text(), 'next holder');
+  },
+);
+
+mistakes("it loses to its client's later put under a last-write-wins prefix", () =>
+  simulated(
+    async ({ connect }) => {
+      const { client: db } = connect(0);
+      const { context } = await db.put('k', 'seen');
+      await db.put('k', 'missed');
+      await Promise.all([db.delete('k', { context }), db.put('k', 'later')]);
+      assert.equal((await db.get('k')).text(), 'later');
+    },
+    3,
+    parsePrefixDefaults(['k=lww']),
+  ),
 );
 
 mistakes.run();

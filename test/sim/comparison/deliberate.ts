@@ -13,7 +13,7 @@ export const SINCE = 'f57984e1';
 
 export const DELIBERATE: readonly Deliberate[] = [
   {
-    cells: / \/ delete with a context \/ (median ms|slowest ms|peer bytes)$/,
+    cells: / \/ delete (of a typed key )?with a context \/ (median ms|slowest ms|peer bytes)$/,
     reason: 'The delete is conditional, so its orderer reads R replicas first.',
     changelog: 'The check costs a round trip between nodes',
   },
