@@ -22,4 +22,9 @@ export const DELIBERATE: readonly Deliberate[] = [
     reason: 'The later put now survives, so its value is stored again beside the tombstone.',
     changelog: 'that is not awaited no longer removes',
   },
+  {
+    cells: /^(two|three) full disks.* \/ a delete before a put \/ (failures|median ms|slowest ms)$/,
+    reason: 'The later put now survives, so it needs disk space and fails as any other put does.',
+    changelog: 'that is not awaited no longer removes',
+  },
 ];
