@@ -161,7 +161,7 @@ data('siblings appear live as text, JSON and hex, and one can be kept', async ()
   await button('JSON').click();
   await sibling('Not JSON').waitFor();
   assert.deepEqual(await shownValues(), ['milk', '{\n  "id": 12345678901234567890\n}']);
-  await button('text').click();
+  await button('text', page.getByLabel('show as')).click();
   await button('keep only this', sibling('milk')).click();
   await sibling('id').waitFor({ state: 'detached' });
   assert.deepEqual(await stored('cart'), ['milk']);
@@ -330,6 +330,7 @@ data('the entries of a collection in another database are added, edited and remo
   await page.getByLabel('member').fill('bob');
   await score('many');
   await says('value', 'Nothing was written: value is not a valid float');
+  await button('edit again').click();
   await score('2');
   await says('search', '2 members');
   await button('edit', row('ann')).click();
@@ -341,6 +342,7 @@ data('the entries of a collection in another database are added, edited and remo
   assert.deepEqual(await panel('value').locator('td.key').allInnerTexts(), ['ann', '2.5']);
 });
 
+const storedAs = (codec) => button(codec, page.getByLabel('stored as')).click();
 const entry = (text) => panel('value').locator('tbody tr', { hasText: text });
 const box = (name) => panel('value').getByLabel(name, { exact: true });
 const enter = async (name, text) => {
@@ -370,6 +372,7 @@ data('CBOR entries are changed by their bytes, and edited only if they encode ag
   await people.set('dated', { at: new Date(0) });
   await db.operate('people', [['hset', 'binary', Uint8Array.of(0xff, 0)]]);
   await visit('open', { key: 'people' });
+  await storedAs('CBOR');
   await button('edit', entry('Ada')).click();
   await enter('value', (await box('value').inputValue()).replace('36', '37'));
   await entry('37').waitFor();
@@ -390,14 +393,28 @@ data('CBOR entries are changed by their bytes, and edited only if they encode ag
   await entry('Date').waitFor({ state: 'detached' });
 });
 
-data('values are stored and shown as typed, and only a field has escapes', async () => {
+data('entries are stored as typed, and a field has escapes only on request', async () => {
   const typed = String.raw`{"say":"a \"b\"", "path":"C:\temp"}`;
   await db.mapOf('typed:map').set('first', 'x');
   await visit('open', { key: 'typed:map' });
+  await page.getByLabel('escapes').uncheck();
+  await box('field').fill(String.raw` CORP\tom`);
+  await enter('value', 'plain ');
+  await becomes(() => db.mapOf('typed:map').get(String.raw` CORP\tom`), 'plain ');
+  await becomes(() => entry('plain').locator('mark').allTextContents(), [' ', ' ']);
+  await page.getByLabel('escapes').check();
   await box('field').fill(String.raw`a\tb`);
   await enter('value', `${typed}\nsecond line`);
   await becomes(() => db.mapOf('typed:map').get('a\tb'), `${typed}\nsecond line`);
-  await entry(`${typed}\\nsecond line`).waitFor();
+  const marks = entry(`${typed}\\nsecond line`).locator('mark');
+  await becomes(() => marks.allTextContents(), ['\\t', '\\n']);
+  await page.getByLabel('escapes').uncheck();
+  await page.getByLabel('prefix or name').fill(String.raw`CORP\tom`);
+  await button('open as key', panel('search')).click();
+  await button('new value').click();
+  await box('new value').fill('his');
+  await button('save').click();
+  await becomes(() => stored(String.raw`CORP\tom`), ['his']);
   await db.setOf('typed:set').add('first');
   await visit('open', { key: 'typed:set' });
   await enter('member', typed);
@@ -425,8 +442,10 @@ data('a field is overwritten only after a question, and is looked up and renamed
   const fields = Array.from({ length: 60 }, (_, n) => [`f${n}`, n]);
   await db.operate('wide', [['hset', 'zebra', 'stripes', ...fields.flat()]]);
   await visit('open', { key: 'wide' });
+  await storedAs('text');
   assert.match(await answering('dismiss', () => enter('field', 'zebra')), /zebra exists/);
-  await becomes(() => box('field').inputValue(), 'zebra');
+  await says('value', 'was not overwritten');
+  await button('edit again').click();
   assert.equal(await map.get('zebra'), 'stripes');
   await answering('accept', () => enter('value', 'black'));
   await enter('whole name to look up', 'zebr');
@@ -438,6 +457,7 @@ data('a field is overwritten only after a question, and is looked up and renamed
 
   await db.operate('laps', [['zadd', 1, 'ann', 2, 'bob']]);
   await visit('open', { key: 'laps' });
+  await storedAs('text');
   await enter('whole name to look up', 'bob');
   await becomes(() => panel('value').locator('td:not(.number)').allInnerTexts(), ['1', 'bob', '2']);
   await button('edit').click();
@@ -446,7 +466,6 @@ data('a field is overwritten only after a question, and is looked up and renamed
   await says('value', 'not a valid float');
   assert.deepEqual((await db.operate('laps', [['zrank', 'bob']])).results, [1n]);
   await button('dismiss').click();
-  await button('cancel').click();
 });
 
 data('an unsaved edit is dropped only after a question', async () => {
@@ -481,15 +500,15 @@ data('an unsaved edit is dropped only after a question', async () => {
   await panel('value').waitFor({ state: 'detached' });
 });
 
-data('a delete does not promise to keep a newer value', async () => {
+data('a delete is refused if a newer value was set', async () => {
   await db.set('overtaken', 'old');
   await visit('open', { key: 'overtaken' });
   await button('delete').click();
   await db.set('overtaken', 'newer');
   await says('value', 'The key has changed');
-  assert.match(await panel('value').innerText(), /newer value may be deleted too/);
   await button('yes, delete').click();
-  await says('value', 'Deleted or expired');
+  await says('value', 'Nothing was written');
+  assert.deepEqual(await stored('overtaken'), ['newer']);
 });
 
 data('an edit or rename is refused if the entry has changed meanwhile', async () => {
@@ -502,7 +521,6 @@ data('an edit or rename is refused if the entry has changed meanwhile', async ()
   await says('value', 'the entry has changed');
   assert.deepEqual([await map.get('name'), await map.get('renamed')], ['newer', undefined]);
   await button('dismiss').click();
-  await button('cancel').click();
 });
 
 data('a typed entry stays while its collection is empty', async () => {
@@ -564,6 +582,7 @@ data('a CBOR entry refuses a number that it would round', async () => {
   for (const number of ['9007199254740993', '-9007199254740993.0', '1e999']) {
     await enter('value', `{"n":${number}}`);
     await says('value', `the number ${number} cannot be stored exactly`);
+    await button('edit again').click();
   }
   assert.deepEqual(await map.get('small'), { n: 1 });
   const exact = { n: 2 ** 53, text: '"9007199254740993', ratio: 0.1 + 0.2, large: 6.02e23 };
@@ -727,6 +746,62 @@ data("with a tokens file, keys show only while the page has an admin's token", a
   nodes.guarded.reload();
   await page.getByText('That token is unknown here').waitFor();
   assert.doesNotMatch(await page.content(), /hush/);
+});
+
+data('a key that may be text or CBOR shows both, and is written only as chosen', async () => {
+  const cities = db.setOf('cities', { codec: cbor() });
+  await cities.add('Leeds', -20);
+  await visit('open', { key: 'cities' });
+  const cells = () => panel('value').locator('td.key').allTextContents();
+  await becomes(cells, ['3as CBOR: -20', 'eLeedsas CBOR: "Leeds"']);
+  await enter('member', '7');
+  assert.equal(await box('member').inputValue(), '7');
+  assert.ok(await button('add').isDisabled());
+  await storedAs('CBOR');
+  await button('add').click();
+  await becomes(cells, ['7', '-20', '"Leeds"']);
+  assert.ok(await cities.has(7));
+  await enter('whole name to look up', '"Leeds"');
+  await becomes(cells, ['"Leeds"']);
+
+  const typed = db.as(cbor());
+  await typed.set('city', 'Leeds');
+  await visit('open', { key: 'city' });
+  await sibling('As CBOR: "Leeds"').waitFor();
+  assert.equal(await button('edit').count(), 0);
+  await storedAs('CBOR');
+  await button('edit').click();
+  assert.equal(await box('new value').inputValue(), '"Leeds"');
+  await box('new value').fill('"York"');
+  await button('save').click();
+  await editorGone();
+  assert.equal(cbor().decode((await db.get('city')).bytes()), 'York');
+});
+
+data('a new entry among CBOR objects is stored as CBOR', async () => {
+  const orders = db.mapOf('orders', { codec: cbor() });
+  await orders.set('first', { n: 1 });
+  await visit('open', { key: 'orders' });
+  await box('field').fill('second');
+  await enter('value', '{"n":2}');
+  await becomes(() => orders.get('second'), { n: 2 });
+});
+
+data('a refused entry is listed, and leaves the form to the next one', async () => {
+  await db.operate('podium', [['zadd', 1, 'first']]);
+  await visit('open', { key: 'podium' });
+  const type = async (member, score) => {
+    await page.keyboard.type(member);
+    await page.keyboard.press('Tab');
+    await page.keyboard.type(`${score}\n`);
+  };
+  await box('member').focus();
+  await type('second', 'many');
+  await says('value', 'second = many');
+  await type('third', 3);
+  await entry('third').waitFor();
+  await says('value', 'second = many');
+  await button('dismiss').click();
 });
 
 data.run();

@@ -3,6 +3,7 @@
  * are escaped text, as `showKey` writes it; values and contexts are base64.
  */
 import type { CollectionType } from '../../core/datatypes/content.ts';
+import type { CborReading } from './value-text.ts';
 
 /** A key of a database, 0 by default, or with `sort` a row of the group `key`. */
 export type KeyName = {
@@ -117,8 +118,10 @@ export type SearchResult = {
 };
 
 export type Entry = {
-  /** Previews, which are only for reading. */
+  /** Previews as text, which are only for reading. */
   readonly cells: readonly string[];
+  /** The beginning of the member, element or field's value as CBOR, if it decodes. */
+  readonly cbor?: CborReading | undefined;
   /** Each cell in base64, or null if it is too large to be sent. */
   readonly bytes: readonly (string | null)[];
 };

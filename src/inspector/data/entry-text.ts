@@ -1,12 +1,34 @@
-/** The cells of a collection's entry as text in a form, and back. */
+/** A value, or a cell of a collection's entry, as text in a form, and back. */
 import { encodeCbor } from '../../client/small-cbor.ts';
 import { sameBytes, utf8 } from '../../core/base/bytes.ts';
-import { bytesOfName, checkJson, cborTextOf, escapedName, isJson, textOf } from './value-text.ts';
+import type { CollectionType } from '../../core/datatypes/content.ts';
+import {
+  bytesOfName,
+  cborReadingOf,
+  checkJson,
+  escapedName,
+  isJson,
+  textOf,
+} from './value-text.ts';
+import type { CborReading } from './value-text.ts';
 
-/** `name` has escapes, `text` is stored as it is typed, and `CBOR` is typed as JSON. */
-export type Encoding = 'name' | 'text' | 'CBOR';
+/** How a program stores the values or entries of a key. `CBOR` is typed as JSON. */
+export const CODECS = ['text', 'CBOR'] as const;
+export type Codec = (typeof CODECS)[number];
 
-export type TypedCell = { readonly text: string; readonly encoding: Encoding };
+/** `escaped` is text with escapes such as `\xff`. */
+export type Encoding = Codec | 'escaped';
+
+/** The column that a program's codec encodes. A field and a score are always text. */
+export const codedColumnOf = (type: CollectionType): number => (type === 'map' ? 1 : 0);
+
+/** Many values are valid as both text and CBOR. Then only the user can tell, and this is undefined. */
+export const evidentCodecOf = (
+  readings: readonly (CborReading | undefined)[],
+): Codec | undefined => {
+  if (readings.every((reading) => reading === undefined)) return 'text';
+  return readings.every((reading) => reading?.isObjectOrList) ? 'CBOR' : undefined;
+};
 
 /** A text field hides control characters other than tabs and line feeds, or changes them. */
 const CONTROL = /[^\P{Cc}\t\n]/u;
@@ -27,9 +49,9 @@ const inexactNumberIn = (json: string): string | undefined =>
   );
 
 /** Throws an Error whose message says what is wrong with the text. */
-export const bytesOfCell = ({ text, encoding }: TypedCell): Uint8Array => {
+export const bytesOfCell = (text: string, encoding: Encoding): Uint8Array => {
   if (encoding === 'text') return utf8.encode(text);
-  if (encoding === 'name') return bytesOfName(text, 'the field');
+  if (encoding === 'escaped') return bytesOfName(text, 'the field');
   checkJson(text);
   const inexact = inexactNumberIn(text);
   if (inexact !== undefined) {
@@ -41,14 +63,13 @@ export const bytesOfCell = ({ text, encoding }: TypedCell): Uint8Array => {
 };
 
 /** Undefined unless `bytesOfCell` makes the very same bytes of it. */
-export const typedCellOf = (bytes: Uint8Array, usual: Encoding): TypedCell | undefined => {
-  if (usual === 'name') return { text: escapedName(bytes), encoding: 'name' };
-  const cbor = cborTextOf(bytes);
-  if (cbor !== undefined) {
-    const cell = { text: cbor, encoding: 'CBOR' } as const;
-    const isEncodable = isJson(cbor) && inexactNumberIn(cbor) === undefined;
-    return isEncodable && sameBytes(bytesOfCell(cell), bytes) ? cell : undefined;
+export const typedTextOf = (bytes: Uint8Array, encoding: Encoding): string | undefined => {
+  if (encoding === 'escaped') return escapedName(bytes);
+  if (encoding === 'text') {
+    const text = textOf(bytes, 'whole');
+    return text === undefined || CONTROL.test(text) ? undefined : text;
   }
-  const text = textOf(bytes, 'whole');
-  return text === undefined || CONTROL.test(text) ? undefined : { text, encoding: 'text' };
+  const { text = '' } = cborReadingOf(bytes) ?? {};
+  const isEncodable = isJson(text) && inexactNumberIn(text) === undefined;
+  return isEncodable && sameBytes(bytesOfCell(text, encoding), bytes) ? text : undefined;
 };

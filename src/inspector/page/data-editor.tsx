@@ -1,6 +1,8 @@
 /** The field in which the Data view edits a value, as text, JSON or hex. */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { VALUE_BYTES_MAX } from '../data/data-messages.ts';
+import { bytesOfCell, typedTextOf } from '../data/entry-text.ts';
+import type { Codec } from '../data/entry-text.ts';
 import { FORMATS, base64Of, bytesOfTyped, isJson, spacedHex, textOf } from '../data/value-text.ts';
 import type { Format } from '../data/value-text.ts';
 import { Segments } from './bits.tsx';
@@ -9,14 +11,16 @@ import { useUnsaved } from './unsaved.ts';
 type Typed = { readonly format: Format; readonly text: string };
 
 /** Hex, if a text field would change the bytes: it turns carriage returns into line feeds. */
-const typedOf = (bytes: Uint8Array, format: Format): Typed => {
-  const text = textOf(bytes, 'whole');
+const typedOf = (bytes: Uint8Array, format: Format, codec: Codec): Typed => {
+  const isCbor = codec === 'CBOR' && bytes.length > 0;
+  const text = isCbor ? typedTextOf(bytes, codec) : textOf(bytes, 'whole');
   return format === 'hex' || text === undefined || text.includes('\r')
     ? { format: 'hex', text: spacedHex(bytes) }
     : { format, text };
 };
 
 export const Editor = (props: {
+  readonly codec: Codec;
   readonly bytes: Uint8Array;
   readonly preferred: Format;
   readonly save: (base64: string) => void;
@@ -26,8 +30,13 @@ export const Editor = (props: {
   readonly refuse: (reason: string | undefined) => void;
   readonly cancel: () => void;
 }) => {
+  const { codec } = props;
   const [{ format, text }, setTyped] = useState(() => {
-    const typed = typedOf(props.bytes, props.preferred);
+    const typed = typedOf(
+      props.bytes,
+      codec === 'CBOR' && props.preferred === 'text' ? 'JSON' : props.preferred,
+      codec,
+    );
     const isOther = typed.format === 'JSON' && typed.text !== '' && !isJson(typed.text);
     return isOther ? { ...typed, format: 'text' as const } : typed;
   });
@@ -43,13 +52,16 @@ export const Editor = (props: {
       props.refuse((error as Error).message);
     }
   };
+  const bytesOf = (typedAs: Format): Uint8Array =>
+    codec === 'CBOR' && typedAs !== 'hex' ? bytesOfCell(text, codec) : bytesOfTyped(text, typedAs);
   const convert = (to: Format): void => {
-    const next = typedOf(bytesOfTyped(text, format === 'hex' ? 'hex' : 'text'), to);
+    const bytes = text === '' ? new Uint8Array() : bytesOf(format === 'hex' ? 'hex' : 'text');
+    const next = typedOf(bytes, to, codec);
     if (next.format !== to) throw new RangeError('these bytes can only be edited as hex');
     setTyped(next);
   };
   const save = (): void => {
-    const bytes = bytesOfTyped(text, format);
+    const bytes = bytesOf(format);
     if (bytes.length > VALUE_BYTES_MAX) {
       const limit = `the value has ${bytes.length} bytes, but the inspector can write at most ${VALUE_BYTES_MAX}`;
       throw new RangeError(`${limit}. Use coterie put.`);
@@ -80,7 +92,7 @@ export const Editor = (props: {
         cancel
       </button>
       <Segments
-        all={FORMATS}
+        all={codec === 'CBOR' ? (['JSON', 'hex'] as const) : FORMATS}
         label="edit as"
         chosen={format}
         choose={(to) => attempt(() => convert(to))}

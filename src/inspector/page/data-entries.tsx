@@ -2,17 +2,20 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { CollectionType } from '../../core/datatypes/content.ts';
 import type { Entry, EntryChange, EntryPage, WriteOutcome } from '../data/data-messages.ts';
-import { bytesOfCell } from '../data/entry-text.ts';
-import { base64Of } from '../data/value-text.ts';
+import { bytesOfCell, codedColumnOf } from '../data/entry-text.ts';
+import type { Codec, Encoding } from '../data/entry-text.ts';
+import { base64Of, bytesOfBase64 } from '../data/value-text.ts';
 import { NameField, Trouble } from './data-bits.tsx';
-import { COLUMNS, EntryForm, draftOf, encodingOf, isUnsaved } from './data-entry-form.tsx';
+import { COLUMNS, EntryForm, draftOf, encodingOf, mayReplace } from './data-entry-form.tsx';
 import type { EntryDraft } from './data-entry-form.tsx';
-import { confirmDiscard } from './unsaved.ts';
+import { MarkedBytes } from './data-text.tsx';
 
 export const Entries = (props: {
   /** Undefined for a mergeable value. */
   readonly type: CollectionType | undefined;
   readonly page: EntryPage;
+  /** Undefined until the user has chosen. Entries are then shown both ways. */
+  readonly codec: Codec | undefined;
   /** Names the page, so that another one is shown from its top. */
   readonly start: string | undefined;
   /** Lists only the field or member with these bytes, or again all of them. */
@@ -20,17 +23,18 @@ export const Entries = (props: {
   /** Undefined where no change is allowed. */
   readonly change: ((change: EntryChange) => Promise<WriteOutcome>) | undefined;
 }) => {
-  const { type, page, change } = props;
+  const { type, page, codec, change } = props;
   const columns = COLUMNS[type ?? 'mergeable'];
   const isOrdered = type === 'list' || type === 'sorted-set';
   const [draft, setDraft] = useState<EntryDraft | undefined>(undefined);
   const [refusal, setRefusal] = useState<string | undefined>(undefined);
   const edit = (next: EntryDraft | undefined): void => {
-    if (!isUnsaved(draft) || confirmDiscard()) setDraft(next);
+    if (mayReplace(draft)) setDraft(next);
   };
-  const remove = ({ cells, bytes }: Entry, index: number): void => {
+  const remove = ({ cells, bytes, cbor }: Entry, index: number): void => {
+    const name = (codec === 'CBOR' && type !== 'map' && cbor?.text) || cells[0];
     // The rows are live, so another one may have moved under the pointer.
-    if (!confirm(`Remove ${cells[0]}?`)) return;
+    if (!confirm(`Remove ${name}?`)) return;
     setRefusal(undefined);
     change?.({ action: 'remove', bytes: [bytes[0]!], index }).catch((error: Error) =>
       setRefusal(error.message),
@@ -38,9 +42,15 @@ export const Entries = (props: {
   };
   return (
     <>
-      {type && type !== 'list' && <Lookup type={type} seek={props.seek} refuse={setRefusal} />}
+      {type && type !== 'list' && (codec || type === 'map') && (
+        <Lookup
+          encoding={encodingOf(type, 0, codec ?? 'text')}
+          seek={props.seek}
+          refuse={setRefusal}
+        />
+      )}
       {type && change && (
-        <EntryForm type={type} draft={draft} setDraft={setDraft} change={change} />
+        <EntryForm type={type} codec={codec} draft={draft} setDraft={setDraft} change={change} />
       )}
       <Trouble text={refusal} />
       <div class="scroll tall" tabIndex={0} key={props.start}>
@@ -58,12 +68,20 @@ export const Entries = (props: {
             {page.entries.map((entry, at) => (
               <tr>
                 {isOrdered && <td class="muted">{page.first + at}</td>}
-                {entry.cells.map((cell) => (
-                  <td class="key">{cell || <i class="muted">empty</i>}</td>
+                {entry.cells.map((_, column) => (
+                  <td class="key">
+                    {type && column === codedColumnOf(type) ? (
+                      <CodedCell entry={entry} column={column} codec={codec} />
+                    ) : (
+                      <TextCell entry={entry} column={column} />
+                    )}
+                  </td>
                 ))}
                 {type && change && (
                   <td class="number">
-                    {columns.length > 1 && <EditButton draft={draftOf(type, entry)} edit={edit} />}{' '}
+                    {columns.length > 1 && (
+                      <EditButton draft={codec && draftOf(type, entry, codec)} edit={edit} />
+                    )}{' '}
                     <button
                       class="danger"
                       disabled={entry.bytes[0] === null}
@@ -83,13 +101,37 @@ export const Entries = (props: {
   );
 };
 
+type CellProps = { readonly entry: Entry; readonly column: number };
+
+const TextCell = ({ entry, column }: CellProps) => {
+  const base64 = entry.bytes[column]!;
+  if (base64 === '') return <i class="muted">empty</i>;
+  return base64 === null ? (
+    <>{entry.cells[column]}</>
+  ) : (
+    <MarkedBytes bytes={bytesOfBase64(base64)} />
+  );
+};
+
+const CodedCell = ({ codec, ...cell }: CellProps & { readonly codec: Codec | undefined }) => {
+  const { cbor } = cell.entry;
+  if (codec === 'CBOR' && cbor) return <>{cbor.text}</>;
+  return (
+    <>
+      <TextCell {...cell} />
+      {codec === 'CBOR' && <span class="tag slow">not CBOR</span>}
+      {codec === undefined && cbor && <div class="muted">as CBOR: {cbor.text}</div>}
+    </>
+  );
+};
+
 const EditButton = (props: {
   readonly draft: EntryDraft | undefined;
   readonly edit: (draft: EntryDraft | undefined) => void;
 }) => (
   <button
     disabled={props.draft === undefined}
-    title={props.draft ? undefined : 'only text, and CBOR of plain JSON data, up to 2 KiB'}
+    title={props.draft ? undefined : 'only text, or plain JSON data as CBOR, up to 2 KiB'}
     onClick={() => props.edit(props.draft)}
   >
     edit
@@ -97,19 +139,18 @@ const EditButton = (props: {
 );
 
 const Lookup = (props: {
-  readonly type: CollectionType;
+  readonly encoding: Encoding;
   readonly seek: (base64: string | undefined) => void;
   readonly refuse: (reason: string | undefined) => void;
 }) => {
-  const { type, seek, refuse } = props;
+  const { encoding, seek, refuse } = props;
   const [typed, setTyped] = useState('');
   // The box is empty when it appears again.
   useEffect(() => () => seek(undefined), []);
   const lookUp = (text: string): void => {
     refuse(undefined);
     try {
-      const bytes = bytesOfCell({ text, encoding: encodingOf(type, 0) });
-      seek(text === '' ? undefined : base64Of(bytes));
+      seek(text === '' ? undefined : base64Of(bytesOfCell(text, encoding)));
     } catch (error) {
       refuse((error as Error).message);
     }

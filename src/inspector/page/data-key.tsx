@@ -6,11 +6,12 @@ import { showKey } from '../../core/base/ids.ts';
 import { hexOfKey } from '../../core/base/key-text.ts';
 import type { CollectionType } from '../../core/datatypes/content.ts';
 import type { DataWrite, EntryPage, KeyName, KeyResult } from '../data/data-messages.ts';
+import type { Codec } from '../data/entry-text.ts';
 import { keyOfName } from '../data/key-name.ts';
 import {
   FORMATS,
   bytesOfBase64,
-  cborTextOf,
+  cborReadingOf,
   hexDump,
   indentedJson,
   isJson,
@@ -19,9 +20,11 @@ import {
 import type { Format } from '../data/value-text.ts';
 import { Empty, Panel, Segments } from './bits.tsx';
 import { CursorPager, TimeLeft, Trouble } from './data-bits.tsx';
+import { CodecChoice, useCodec } from './data-codec.tsx';
 import { Editor } from './data-editor.tsx';
 import { Entries } from './data-entries.tsx';
 import { askData, closeInnermost, useLive } from './data-store.ts';
+import { MarkedText } from './data-text.tsx';
 import { welcome } from './store.ts';
 
 /** Until one is chosen, each value is shown in the format that suits it. */
@@ -59,6 +62,7 @@ export const OpenKey = (props: {
   const listedType = listed.current;
   const page = result?.page ?? (listedType && NO_ENTRIES);
   const isTyped = collection !== undefined || summary === 'counter';
+  const [codec, chooseCodec] = useCodec(result);
   const begin = (next: Draft | undefined): void => {
     setDraft(next);
     setRefusal(undefined);
@@ -81,13 +85,17 @@ export const OpenKey = (props: {
     }
   };
   const isIdle = mayWrite && result !== undefined && draft === undefined && !isWriting;
+  const mayEdit = isIdle && !isTyped && codec !== undefined;
+  const hasCodec = isTyped ? listedType !== undefined : valuesShown || mayWrite;
   return (
     <Panel
       name="value"
       title={
         <>
           {name.sort === undefined ? 'Key' : 'Row'}{' '}
-          <code title={name.sort}>{result?.label ?? name.sort ?? name.key}</code>{' '}
+          <code title={name.sort}>
+            <MarkedText text={result?.label ?? name.sort ?? name.key} />
+          </code>{' '}
           {sizes.length > 1 ? <span class="tag siblings">{sizes.length} siblings</span> : null}{' '}
           {summary && <span class="tag">{summary}</span>}{' '}
           {ttlMs !== undefined && (
@@ -109,9 +117,7 @@ export const OpenKey = (props: {
               choose={(to) => (format.value = to)}
             />
           ) : null}
-          {isIdle && !isTyped ? (
-            <button onClick={() => edit(new Uint8Array())}>new value</button>
-          ) : null}
+          {mayEdit ? <button onClick={() => edit(new Uint8Array())}>new value</button> : null}
           {isIdle && isFound ? (
             <button class="danger" onClick={() => begin({ type: 'delete', context })}>
               delete
@@ -124,18 +130,20 @@ export const OpenKey = (props: {
     >
       <div ref={body} tabIndex={-1} class="open-key">
         <Trouble text={trouble} />
+        {result && hasCodec && <CodecChoice codec={codec} choose={chooseCodec} />}
         {draft === undefined || draft.context === context || isTyped || isWriting ? null : (
           <p class="note">
             The key has changed since you started editing.{' '}
             {strongVersion
               ? 'A strong key rejects such a write. Cancel, and edit the new value.'
               : draft.type === 'delete'
-                ? 'The newer value may be deleted too.'
+                ? 'Cancel, and check the newer value before you delete it.'
                 : 'The newer value will be kept too.'}
           </p>
         )}
         {draft?.type === 'edit' ? (
           <Editor
+            codec={codec ?? 'text'}
             bytes={draft.bytes}
             preferred={format.value ?? 'text'}
             save={(value) =>
@@ -179,6 +187,7 @@ export const OpenKey = (props: {
               key={listedType}
               type={listedType}
               page={page}
+              codec={codec}
               start={start}
               seek={(bytes) => {
                 setSought(bytes);
@@ -215,7 +224,8 @@ export const OpenKey = (props: {
                   title={sizes.length > 1 ? `sibling ${index + 1}` : 'value'}
                   size={size}
                   base64={values?.[index]}
-                  edit={isIdle && !isTyped ? edit : undefined}
+                  codec={isTyped ? 'text' : codec}
+                  edit={mayEdit ? edit : undefined}
                   keep={
                     isIdle && sizes.length > 1
                       ? () => void write({ type: 'keep', index, version })
@@ -256,14 +266,18 @@ const Sibling = (props: {
   readonly title: string;
   readonly size: number;
   readonly base64: string | undefined;
+  readonly codec: Codec | undefined;
   readonly edit: ((bytes: Uint8Array) => void) | undefined;
   readonly keep: (() => void) | undefined;
 }) => {
-  const { title, size, base64, edit, keep } = props;
+  const { title, size, base64, codec, edit, keep } = props;
   const bytes = useMemo(() => (base64 === undefined ? undefined : bytesOfBase64(base64)), [base64]);
   const isWhole = bytes?.length === size;
   const wanted = format.value;
-  const shown = useMemo(() => bytes && shownAs(wanted, bytes, isWhole), [bytes, wanted, isWhole]);
+  const shown = useMemo(
+    () => bytes && shownAs(wanted, codec, bytes, isWhole),
+    [bytes, wanted, codec, isWhole],
+  );
   return (
     <article aria-label={title}>
       <header>
@@ -285,14 +299,23 @@ const Sibling = (props: {
   );
 };
 
+type Shown = { readonly text: string; readonly note?: string };
+
 const shownAs = (
   wanted: Format | undefined,
+  codec: Codec | undefined,
   bytes: Uint8Array,
   isWhole: boolean,
-): { readonly text: string; readonly note?: string } => {
+): Shown => {
   if (wanted === 'hex') return { text: hexDump(bytes) };
-  const cbor = isWhole ? cborTextOf(bytes) : undefined;
-  if (cbor !== undefined) return { text: indentedJson(cbor), note: 'Decoded from CBOR.' };
+  const cbor = isWhole && codec !== 'text' ? cborReadingOf(bytes) : undefined;
+  if (cbor && codec) return { text: indentedJson(cbor.text), note: 'Decoded from CBOR.' };
+  const shown = shownAsText(wanted, bytes, isWhole);
+  if (cbor) return { ...shown, note: `As CBOR: ${cbor.text}` };
+  return codec === 'CBOR' ? { ...shown, note: 'Not decoded from CBOR.' } : shown;
+};
+
+const shownAsText = (wanted: Format | undefined, bytes: Uint8Array, isWhole: boolean): Shown => {
   const text = textOf(bytes, isWhole ? 'whole' : 'beginning');
   if (text === undefined) return { text: hexDump(bytes), note: 'Not UTF-8, so shown as hex.' };
   if (wanted === 'text') return { text };

@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
 import type { DataQuery, DataRequest, Followed, KeyName } from '../data/data-messages.ts';
-import { Unanswered, ask, link, welcome } from './store.ts';
+import { ask, askToWrite, link, welcome } from './store.ts';
 import { mayLeave } from './unsaved.ts';
 
 /** All names are escaped text. With `group`, the open key is its row `sort`. */
@@ -15,6 +15,19 @@ export type DataPlace = {
 };
 
 export const place = signal<DataPlace>({});
+
+/** Whether a backslash in a typed name begins an escape. */
+export const hasEscapes = signal(false);
+
+export const escapedOf = (typed: string): string =>
+  hasEscapes.value ? typed : typed.replaceAll('\\', '\\\\');
+
+/** An escaped name as it would be typed. This turns escapes on if it cannot be typed without. */
+export const typedOf = (escaped: string): string => {
+  const parts = escaped.split('\\\\');
+  if (parts.some((part) => part.includes('\\'))) hasEscapes.value = true;
+  return hasEscapes.value ? escaped : parts.join('\\');
+};
 
 export const openKeyOf = ({ db = '0', key, group, sort }: DataPlace): KeyName | undefined => {
   if (group !== undefined) return sort === undefined ? undefined : { key: group, sort };
@@ -63,12 +76,8 @@ export const askData = async <T>(request: DataRequest): Promise<T> => {
       `the request was not sent, because it exceeds the inspector's limit of ${REQUEST_BYTES_MAX} bytes`,
     );
   }
-  try {
-    return await ask<T>(welcome.value?.node ?? '', { type: 'data', request }, ANSWER_MS);
-  } catch (error) {
-    if (request.type === 'follow' || !(error instanceof Unanswered)) throw error;
-    throw new Error(`It may or may not have been written: ${error.message}`, { cause: error });
-  }
+  const send = request.type === 'follow' ? ask : askToWrite;
+  return send<T>(welcome.value?.node ?? '', { type: 'data', request }, ANSWER_MS);
 };
 
 export type Live<Result> = {

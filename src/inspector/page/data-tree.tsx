@@ -5,7 +5,8 @@ import { DATABASE_COUNT } from '../../core/base/databases.ts';
 import type { SearchResult, TreeRow } from '../data/data-messages.ts';
 import { Empty, Panel } from './bits.tsx';
 import { Choice, NameField, Pager, TimeLeft, Trouble } from './data-bits.tsx';
-import { goTo, openOnly, place, useLive } from './data-store.ts';
+import { escapedOf, goTo, hasEscapes, openOnly, place, typedOf, useLive } from './data-store.ts';
+import { MarkedText } from './data-text.tsx';
 
 /** Counts scans, since the same prefix may find other keys now. */
 const turn = signal(0);
@@ -28,12 +29,12 @@ const refreshMsOf = ({ rows, failure }: SearchResult): number => {
 
 export const Tree = () => {
   const { find = '', db = '0' } = place.value;
-  const [typed, setTyped] = useState(find);
+  const [typed, setTyped] = useState('');
   const [shown, setShown] = useState(TOP);
   const [refresh, setRefresh] = useState(0);
   // A later effect would erase what is typed right after Enter.
   useLayoutEffect(() => {
-    setTyped(find);
+    setTyped(typedOf(find));
     setShown(TOP);
   }, [find, db]);
   // The node keeps its scan, which would be outdated at the next visit.
@@ -66,7 +67,7 @@ export const Tree = () => {
   };
   const submit = (event: Event): void => {
     event.preventDefault();
-    goTo({ ...place.value, find: typed || undefined });
+    goTo({ ...place.value, find: escapedOf(typed) || undefined });
     scanAgain();
   };
   return (
@@ -104,11 +105,19 @@ export const Tree = () => {
           <button
             type="button"
             disabled={typed === '' || (kind === 'group' && db !== '0')}
-            onClick={() => choose(kind, typed)}
+            onClick={() => choose(kind, escapedOf(typed))}
           >
             open as {kind}
           </button>
         ))}
+        <label title="In the names that you type, \xff is a byte and \\ a backslash.">
+          <input
+            type="checkbox"
+            checked={hasEscapes.value}
+            onChange={({ currentTarget }) => (hasEscapes.value = currentTarget.checked)}
+          />{' '}
+          escapes
+        </label>
       </form>
       <Trouble text={trouble ?? result?.failure} />
       {dropped > 0 && <p class="note">The first {dropped} names are no longer listed.</p>}
@@ -137,10 +146,10 @@ export const Tree = () => {
                   <td class="key" style={{ paddingLeft: `${10 + 16 * depth}px` }}>
                     {kind === 'folder' ? (
                       <b>
-                        {open.includes(name) ? '▾' : '▸'} {name}
+                        {open.includes(name) ? '▾' : '▸'} <MarkedText text={name} />
                       </b>
                     ) : (
-                      name
+                      <MarkedText text={name} />
                     )}
                   </td>
                   <td class="muted">{kind === 'group' ? kind : type}</td>

@@ -5,7 +5,8 @@ import type { RowsResult } from '../data/data-messages.ts';
 import { Empty, Panel } from './bits.tsx';
 import { Choice, CursorPager, NameField, Trouble } from './data-bits.tsx';
 import { OpenKey } from './data-key.tsx';
-import { goTo, openKeyOf, openOnly, place, useLive } from './data-store.ts';
+import { escapedOf, goTo, openKeyOf, openOnly, place, useLive } from './data-store.ts';
+import { MarkedText } from './data-text.tsx';
 import { Tree, scanAgain } from './data-tree.tsx';
 import { isGuest, recording } from './store.ts';
 import { KeysHidden } from './token.tsx';
@@ -31,8 +32,8 @@ export const Data = () => {
         {(group ?? key) === undefined ? (
           <Panel title="Nothing is open">
             <Empty title="Choose a key or a group">
-              Or type its whole name and open it, also one that does not exist yet. Write a byte
-              that is not text as <code>\xff</code>.
+              Or type its whole name and open it, also one that does not exist yet. With “escapes”,{' '}
+              <code>\xff</code> is a byte that is not text.
             </Empty>
           </Panel>
         ) : null}
@@ -61,7 +62,7 @@ const Group = ({ group }: { readonly group: string }) => {
   const open = (sort: string): void => goTo({ ...place.value, sort });
   const submit = (event: Event): void => {
     event.preventDefault();
-    setPaging({ prefix: typed, reverse, starts: [] });
+    setPaging({ prefix: escapedOf(typed), reverse, starts: [] });
   };
   return (
     <Panel
@@ -76,7 +77,7 @@ const Group = ({ group }: { readonly group: string }) => {
       <form class="data-bar" onSubmit={submit}>
         <NameField label="prefix or sort key" typed={typed} setTyped={setTyped} />
         <button>filter</button>
-        <button type="button" onClick={() => open(typed)}>
+        <button type="button" onClick={() => open(escapedOf(typed))}>
           open as row
         </button>
         <label>
@@ -118,7 +119,7 @@ const Rows = (props: {
         {props.rows.map(({ sort, label, sizes, typed, text }) => (
           <Choice key={sort} isOpen={sort === place.value.sort} open={() => props.open(sort)}>
             <td class="key" title={sort}>
-              {label ?? (sort === '' ? <i class="muted">empty</i> : sort)}
+              {label ?? (sort === '' ? <i class="muted">empty</i> : <MarkedText text={sort} />)}
             </td>
             <td>
               {sizes.length > 1 ? <span class="tag siblings">{sizes.length} siblings</span> : null}{' '}

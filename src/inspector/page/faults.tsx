@@ -363,12 +363,16 @@ const Answered = ({ written }: { readonly written: Written }) => {
   void tick.value;
   return (
     <>
-      <span class={`tag ${type === 'failed' ? 'failed' : 'ok'}`}>{code ?? type}</span>{' '}
+      {siblings === 0 ? (
+        <span class="tag">no value</span>
+      ) : (
+        <span class={`tag ${type === 'failed' ? 'failed' : 'ok'}`}>{code ?? type}</span>
+      )}{' '}
       {message ?? ''}
       {values === undefined
-        ? siblings === undefined
-          ? ''
-          : `${siblings} values`
+        ? siblings
+          ? `${siblings} values`
+          : ''
         : values.map((each) => <q>{each}</q>)}{' '}
       <button type="button" disabled={!stories.has(cause)} onClick={() => openStory(cause)}>
         show its steps

@@ -1,7 +1,7 @@
 /** What the page may do to the cluster: make requests, and cause faults. */
 import { signal } from '@preact/signals';
 import type { Fault, Operation, ProcessState } from '../data/records.ts';
-import { ask, memberIds, nodes, welcome } from './store.ts';
+import { ask, askToWrite, memberIds, nodes, welcome } from './store.ts';
 
 /** Why the last fault was refused. */
 export const trouble = signal<string | undefined>(undefined);
@@ -29,8 +29,10 @@ export type Written = {
 /** Longer than the request may take, so that its failure is shown, too. */
 const OPERATION_PATIENCE_MS = 10_000;
 
-export const operate = (node: string, operation: Operation): Promise<Written> =>
-  ask<Written>(node, { type: 'operate', operation }, OPERATION_PATIENCE_MS);
+export const operate = (node: string, operation: Operation): Promise<Written> => {
+  const send = operation.type === 'get' ? ask : askToWrite;
+  return send<Written>(node, { type: 'operate', operation }, OPERATION_PATIENCE_MS);
+};
 
 /** `node`: for faults of processes the one that serves this page, for others the one to break. */
 export const breakIt = async (node: string, fault: Fault): Promise<void> => {

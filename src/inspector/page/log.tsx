@@ -144,7 +144,7 @@ export const Log = () => {
                   >
                     <WhenAndWhere row={row} />
                     <td>{shortActor(row.actor)}</td>
-                    <td class="kind wide">{row.type === 'log' ? row.state : KINDS[row.type]}</td>
+                    <td class="kind wide">{kindOf(row)}</td>
                     <td>
                       {whatOf(row)}
                       {row.peer === undefined
@@ -221,16 +221,16 @@ const isRecord = (row: Row): row is InspectionRecord => 'seq' in row;
 /** Returns one row more than is shown, to tell whether there are more. */
 const newest = (all: readonly Row[]): readonly Row[] => {
   const rows: Row[] = [];
-  const wanted = text.value.toLowerCase();
+  const words = text.value.toLowerCase().match(/\S+/g) ?? [];
   const isOfAll = scope.value !== 'log events';
   const idle = idleTicksOf(isOfAll && !showsIdleTicks.value ? all.filter(isRecord) : []);
   for (let i = all.length - 1; i >= 0 && rows.length <= ROWS_MAX; i--) {
     const row = all[i]!;
     if (!isRecord(row)) {
       // Dropped records match no filter.
-      if (isOfAll && wanted === '' && hidden.value.size === 0) rows.push(row);
+      if (isOfAll && words.length === 0 && hidden.value.size === 0) rows.push(row);
     } else if (isOfAll ? !hidden.value.has(row.type) && !idle.has(row) : isLogEvent(row)) {
-      if (wanted === '' || lineOf(row).includes(wanted)) rows.push(row);
+      if (words.every((word) => lineOf(row).includes(word))) rows.push(row);
     }
   }
   return rows;
@@ -240,8 +240,12 @@ const newest = (all: readonly Row[]): readonly Row[] => {
 const whatOf = ({ type, what }: InspectionRecord): string =>
   type === 'log' ? what : inPlainWords(what);
 
+/** A log line shows its level. */
+const kindOf = ({ type, state = '' }: InspectionRecord): string =>
+  type === 'log' ? state : KINDS[type];
+
 const lineOf = (row: InspectionRecord): string =>
-  `${row.node} ${row.actor} ${KINDS[row.type]} ${whatOf(row)} ${row.peer ?? ''} ${factsText(row.facts)}`.toLowerCase();
+  `${row.node} ${row.actor} ${kindOf(row)} ${whatOf(row)} ${row.peer ?? ''} ${factsText(row.facts)}`.toLowerCase();
 
 const toggle = (kind: string): void => {
   const next = new Set(hidden.value);

@@ -1,7 +1,6 @@
 /** The inspector's page: a bar with the nodes, the views, and the keyboard. */
-import { signal } from '@preact/signals';
+import { effect, signal } from '@preact/signals';
 import { render } from 'preact';
-import { useEffect } from 'preact/hooks';
 import type { Recording } from '../data/records.ts';
 import { Actors } from './actors.tsx';
 import { followAddress } from './address.ts';
@@ -51,32 +50,31 @@ const helping = signal(false);
 const theme = signal(localStorage.getItem('coterie.theme') ?? 'system');
 const trouble = signal<string | undefined>(undefined);
 
-const Page = () => {
-  useEffect(() => {
-    document.documentElement.dataset['theme'] = theme.value;
-  });
-  return (
-    <>
-      <Bar />
-      <Banner />
-      <TokenForm />
-      <Timeline />
-      <main data-view={view.value}>
-        <Verdict />
-        {view.value === 'ring' ? <Figures /> : null}
-        {view.value === 'ring' ? <Ring /> : null}
-        {view.value === 'requests' ? <Requests /> : null}
-        {view.value === 'actors' ? <Actors /> : null}
-        {view.value === 'health' ? <HealthView /> : null}
-        {view.value === 'log' ? <Log /> : null}
-        {view.value === 'faults' ? <Faults /> : null}
-        {view.value === 'data' ? <Data /> : null}
-      </main>
-      <TourCard />
-      {helping.value ? <Help /> : null}
-    </>
-  );
-};
+effect(() => {
+  document.documentElement.dataset['theme'] = theme.value;
+});
+
+const Page = () => (
+  <>
+    <Bar />
+    <Banner />
+    <TokenForm />
+    <Timeline />
+    <main data-view={view.value}>
+      <Verdict />
+      {view.value === 'ring' ? <Figures /> : null}
+      {view.value === 'ring' ? <Ring /> : null}
+      {view.value === 'requests' ? <Requests /> : null}
+      {view.value === 'actors' ? <Actors /> : null}
+      {view.value === 'health' ? <HealthView /> : null}
+      {view.value === 'log' ? <Log /> : null}
+      {view.value === 'faults' ? <Faults /> : null}
+      {view.value === 'data' ? <Data /> : null}
+    </main>
+    <TourCard />
+    {helping.value ? <Help /> : null}
+  </>
+);
 
 const Bar = () => (
   <header class="top">
@@ -209,6 +207,7 @@ const open = async (input: HTMLInputElement): Promise<void> => {
 const begin = (opened: Recording): void => {
   if (opened.format !== 'coterie recording 1') throw new Error('not a coterie recording');
   openRecording(opened);
+  trouble.value = undefined;
   const { broken } = opened;
   const guilty =
     broken &&

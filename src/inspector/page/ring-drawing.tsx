@@ -5,7 +5,7 @@ import type { RingPicture } from '../data/records.ts';
 import { Health, NodeName } from './bits.tsx';
 import { looked, replicas } from './key.tsx';
 import { shownRing, siteOf } from './sites.tsx';
-import { colourOf, isDown, memberIds, nodes } from './store.ts';
+import { colourOf, isDown, isSilent, memberIds, nodes } from './store.ts';
 
 const SIZE = 520;
 const OUTER = 236;
@@ -168,7 +168,7 @@ export const Moves = ({ picture }: { readonly picture: RingPicture }) => {
   const { moving, members } = picture;
   const working = memberIds.value.flatMap((id) => {
     const status = nodes.value.get(id)?.gauges.status;
-    if (status === undefined || siteOf(id) !== picture.site) return [];
+    if (status === undefined || isSilent(id) || siteOf(id) !== picture.site) return [];
     return [{ id, ...status.transfers, incomplete: status.incomplete, streams: status.streams }];
   });
   const busy = working.filter(

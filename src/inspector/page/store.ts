@@ -143,7 +143,7 @@ export const signIn = (token: string): void => {
 };
 
 /** The question was sent, so the node may have acted on it. */
-export class Unanswered extends Error {}
+class Unanswered extends Error {}
 
 export const connect = (): void => {
   const token = hexOf(new TextEncoder().encode(savedToken()));
@@ -181,6 +181,13 @@ export const ask = <T>(node: string, question: Question, patienceMs = 5000): Pro
       else reject(new Error(tell.type === 'refused' ? tell.reason : 'no answer'));
     });
     send({ type: 'ask', node, ask: { ...question, id } as Ask });
+  });
+
+/** Like `ask`, for a write, which may have been applied although it has no answer. */
+export const askToWrite: typeof ask = <T>(...args: Parameters<typeof ask>): Promise<T> =>
+  ask<T>(...args).catch((error: unknown) => {
+    if (!(error instanceof Unanswered)) throw error;
+    throw new Error(`It may or may not have been written: ${error.message}`, { cause: error });
   });
 
 type Question = Ask extends infer A ? (A extends { id: number } ? Omit<A, 'id'> : never) : never;

@@ -2,6 +2,7 @@
 import type { Client, KeyInput } from '../../client/api/client.ts';
 import { succeeded } from '../../client/calls/commands.ts';
 import type { CommandInput, Result } from '../../client/calls/commands.ts';
+import { utf8 } from '../../core/base/bytes.ts';
 import { byteString } from '../../core/base/ids.ts';
 import { isBytes } from '../../core/base/realms.ts';
 import { isCollection } from '../../core/datatypes/collections.ts';
@@ -9,9 +10,11 @@ import type { CollectionType } from '../../core/datatypes/content.ts';
 import { badArgument } from '../../wire/fields.ts';
 import { PAGE_ROWS } from '../data/data-messages.ts';
 import type { DataWrite, EntryPage, WriteOutcome } from '../data/data-messages.ts';
+import { codedColumnOf } from '../data/entry-text.ts';
 import { keyNamed } from '../data/key-name.ts';
 import { byOrder } from '../data/key-tree.ts';
-import { base64Of, escapedName, previewOf } from '../data/value-text.ts';
+import { base64Of, cborReadingOf, textPreviewOf } from '../data/value-text.ts';
+import type { CborReading } from '../data/value-text.ts';
 import { TIMEOUT_MS, decoded } from './query.ts';
 
 type Entry = readonly Uint8Array[];
@@ -46,18 +49,20 @@ export const pageStartOf = (text = '0 0'): PageStart => {
   return { cursor: Number(cursor), skip: Number(skip) };
 };
 
-/** `rest` are the entries from the start on. Only the first cell of a map's entry is a name. */
+const cborPreviewOf = (cell: Uint8Array): CborReading | undefined => {
+  const reading = cborReadingOf(cell);
+  return reading && { ...reading, text: textPreviewOf(utf8.encode(reading.text), CELL_BYTES_MAX) };
+};
+
+/** `rest` are the entries from the start on. */
 export const entryPageOf = (
   rest: readonly Entry[],
   { cursor, skip }: PageStart,
   type?: CollectionType,
 ): EntryPage => ({
   entries: rest.slice(0, PAGE_ROWS).map((entry) => ({
-    cells: entry.map((cell, at) =>
-      type === 'map' && at === 0 && cell.length <= CELL_BYTES_MAX
-        ? escapedName(cell)
-        : previewOf(cell, CELL_BYTES_MAX),
-    ),
+    cells: entry.map((cell) => textPreviewOf(cell, CELL_BYTES_MAX)),
+    cbor: type && cborPreviewOf(entry[codedColumnOf(type)]!),
     bytes: entry.map((cell) => (cell.length > CELL_BYTES_MAX ? null : base64Of(cell))),
   })),
   first: skip,
@@ -87,7 +92,7 @@ export const readEntries = async (
   if (type === 'list' || type === 'sorted-set') {
     const scores = type === 'list' ? [] : ['withscores'];
     const range = await command(client, key, [read, skip, skip + PAGE_ROWS, ...scores]);
-    return entryPageOf(entriesOf(bytesIn(range), type), start);
+    return entryPageOf(entriesOf(bytesIn(range), type), start, type);
   }
   // A scan of a small collection returns all of it, whatever the count.
   const [after, ...cells] = bytesIn(await command(client, key, [read, cursor, 'count', PAGE_ROWS]));

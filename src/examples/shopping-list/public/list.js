@@ -21,13 +21,17 @@ const itemOf = (row) => {
 };
 
 export const shoppingList = (db, outbox) => {
+  /** The latest change that this tab has made to each item. */
+  const changes = new Map();
+
   const change = ({ id, name }, field, value) => {
     const edit = (item) => {
       // Somebody may have removed the item a moment ago. Then this change brings it back.
       if (!item.has('name')) item.set('name', name);
       item.set(field, value);
     };
-    return db.update([GROUP, id], edit, { merge });
+    changes.set(id, db.update([GROUP, id], edit, { merge }));
+    return changes.get(id);
   };
 
   return {
@@ -61,7 +65,13 @@ export const shoppingList = (db, outbox) => {
 
     // The context limits the delete to what this user saw. An item that somebody else has changed
     // meanwhile stays on the list.
-    remove: ({ id, context }) => db.delete([GROUP, id], { context }),
+    async remove({ id, context }) {
+      // The watch may not have delivered this user's own change yet, so delete that too.
+      const own = await changes.get(id)?.catch(() => undefined);
+      changes.delete(id);
+      await db.delete([GROUP, id], { context });
+      if (own) await db.delete([GROUP, id], { context: own.context });
+    },
 
     /** Yields the saved items and the number of other rows: at once, and again after each change. */
     async *watch() {

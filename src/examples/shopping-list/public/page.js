@@ -22,20 +22,27 @@ $('#there').href = `?node=${there.id}`;
 $('#inspector').href = `${here.inspectorUrl}#data?group=${GROUP}`;
 networkSwitch($('#network'), nodes);
 
-/** Waits for a write. If that fails, it says so and calls `undo`. */
-const save = async (write, undo) => {
+/** Shows a notice until the user dismisses it. */
+const notify = (text) => {
+  const notice = $('#notice').content.firstElementChild.cloneNode(true);
+  $('span', notice).textContent = text;
+  $('button', notice).addEventListener('click', () => notice.remove());
+  $('#error').append(notice);
+};
+
+/** Waits for the write of `change`. If that fails, it says so and calls `undo`. */
+const save = async (change, write, undo) => {
   try {
     await write;
-    $('#error').textContent = '';
   } catch (error) {
     const outcome = error.outcome === 'unknown' ? 'may not have been' : 'was not';
-    $('#error').textContent = `Your change ${outcome} saved: ${error.message}`;
+    notify(`${change} ${outcome} saved: ${error.message}`);
     undo?.();
   }
 };
 
 const send = (item) =>
-  save(list.send(item), () => {
+  save(`The item “${item.name}”`, list.send(item), () => {
     $('#new').value ||= item.name;
     draw();
   });
@@ -52,7 +59,7 @@ $('form').addEventListener('submit', (event) => {
 
 /** Makes the element of one item. Users' text only goes into `value` and attributes, never HTML. */
 const newLine = () => {
-  const element = $('template').content.firstElementChild.cloneNode(true);
+  const element = $('#line').content.firstElementChild.cloneNode(true);
   const [bought, name, pending, remove] = element.children;
   let item;
   let isTyping = false;
@@ -70,13 +77,14 @@ const newLine = () => {
     const before = item;
     let hasFailed = false;
     unsavedTicks += 1;
-    await save(list.tick(item, bought.checked), () => (hasFailed = true));
+    const write = list.tick(item, bought.checked);
+    await save(`The tick of “${item.name}”`, write, () => (hasFailed = true));
     unsavedTicks -= 1;
     if (hasFailed || item !== before) show();
   });
   remove.addEventListener('click', ({ detail: clicks }) => {
     // The second click of a double click hits the item that has moved up.
-    if (clicks < 2) save(list.remove(item));
+    if (clicks < 2) save(`The removal of “${item.name}”`, list.remove(item));
   });
   name.addEventListener('input', () => (isTyping = true));
   name.addEventListener('keydown', ({ key, isComposing }) => {
@@ -86,7 +94,7 @@ const newLine = () => {
     const typed = isTyping ? name.value.trim() : '';
     isTyping = false;
     if (typed === '' || typed === item.name) show();
-    else save(list.rename(item, typed), show);
+    else save(`The new name “${typed}” of “${item.name}”`, list.rename(item, typed), show);
   });
   return { element, show };
 };
@@ -121,5 +129,5 @@ draw();
 try {
   for await (saved of list.watch()) draw();
 } catch (error) {
-  $('#error').textContent = `The list cannot be shown: ${error.message}`;
+  notify(`The list cannot be shown: ${error.message}`);
 }
