@@ -27,4 +27,10 @@ export const DELIBERATE: readonly Deliberate[] = [
     reason: 'The later put now survives, so it needs disk space and fails as any other put does.',
     changelog: 'that is not awaited no longer removes',
   },
+  {
+    cells:
+      /timeouts of 130 ms \/ (session all, length|Keyv iterator) and clear \/ (median|slowest) ms$/,
+    reason: 'The listing now succeeds, so the call fails later, in the clear that follows it.',
+    changelog: 'use answers that arrive after half of their timeout',
+  },
 ];
