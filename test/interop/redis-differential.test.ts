@@ -299,7 +299,7 @@ same('except where the manual says so', async () => {
     [`EVAL return(redis.call('select',1)) 0`, page],
     ['EVAL return(1) 2 a b', /^-CROSSSLOT .*at most one key/],
     ['MULTI | DBSIZE', page],
-    ['WATCH a b', /^-ERR .* watch only one key/],
+    ['WATCH a b | MULTI | EXEC', /^-CROSSSLOT .* watched several keys/],
     [`EVAL return(redis.call('sunion',KEYS[1])) 1 k`, page],
     [`EVAL return(redis.call('get','other')) 1 k`, /only one key/],
     ['EVAL return(cmsgpack.pack(1)) 0', /nonexistent global/],

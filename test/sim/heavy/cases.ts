@@ -231,7 +231,7 @@ const REDIS_CASES = [
     ],
   },
   { name: 'WATCH', send: () => ['WATCH hash', 'HKEYS hash', 'MULTI', 'HKEYS hash', 'EXEC'] },
-  { name: 'UNWATCH', error: /only one key/, send: () => [['WATCH', ...names()], 'UNWATCH'] },
+  { name: 'UNWATCH', send: () => [['WATCH', ...names()], 'UNWATCH'] },
   { name: 'DISCARD', send: () => ['MULTI', ['SADD', 'set', ...names()], 'DISCARD'] },
   ...['HELLO 2', 'AUTH token', 'QUIT', 'RESET', 'SELECT 1', 'CLIENT INFO', 'TIME'].map((line) =>
     one(line),
