@@ -346,8 +346,9 @@ stories('a source that has lost rows unnoticed does not count as complete', () =
   assertHolds(wiped, 'old', KEYS);
 });
 
-stories('a source that cannot read a page is passed over', () => {
-  const c = filled({ nodes: 3, config: UNSCRUBBED });
+/** Returns whether the damaged source was asked, which depends on the seed. */
+const refillBesideDamage = (seed) => {
+  const c = filled({ seed, nodes: 3, config: UNSCRUBBED });
   const [damaged, , wiped] = c.world.hosts;
   const open = damaged.disk.open.bind(damaged.disk);
   let isUnreadable = false;
@@ -366,7 +367,11 @@ stories('a source that cannot read a page is passed over', () => {
   wipe(c, wiped);
   until(c.world, 'refilled', () => streamed(wiped) === KEYS.length, 20_000);
   assertHolds(wiped, 'old', KEYS);
-  assert.ok(c.world.transcript.some((line) => /peer\.message\.failed.*page\.ask/.test(line)));
+  return c.world.transcript.some((line) => /peer\.message\.failed.*page\.ask/.test(line));
+};
+
+stories('a source that cannot read a page is passed over', () => {
+  assert.ok([1, 2, 3, 4].map(refillBesideDamage).includes(true));
 });
 
 stories('who gives a partition up deletes no key that a damaged name spells', () => {
