@@ -804,4 +804,10 @@ data('a refused entry is listed, and leaves the form to the next one', async () 
   await button('dismiss').click();
 });
 
+data('CBOR that is too large to decode is not taken for text', async () => {
+  await db.mapOf('albums', { codec: cbor() }).set('long', { text: 'x'.repeat(40_000) });
+  await visit('open', { key: 'albums' });
+  await says('value', 'Choose how your program stores this key');
+});
+
 data.run();

@@ -6,7 +6,12 @@ import type { Codec } from '../data/entry-text.ts';
 import { bytesOfBase64, cborReadingOf } from '../data/value-text.ts';
 import { Segments } from './bits.tsx';
 
-const preselectedFor = ({ collection, page, values }: KeyResult): Codec | undefined => {
+const preselectedFor = ({ collection, page, values, sizes }: KeyResult): Codec | undefined => {
+  // What is too large to decode may be either.
+  const hasUnknown = collection
+    ? page?.entries.some(({ bytes, cbor }) => cbor === undefined && bytes.includes(null))
+    : values?.some((value, at) => bytesOfBase64(value).length < sizes[at]!);
+  if (hasUnknown === true) return undefined;
   const readings = collection
     ? page?.entries.map(({ cbor }) => cbor)
     : values?.map((value) => cborReadingOf(bytesOfBase64(value)));
