@@ -377,8 +377,10 @@ for (const secret of [undefined, 'a secret'])
     }
   });
 
-links('a peer that agrees to an idle link and dials again at once loses no message', () => {
-  const { clock, a, b, heard, lost, slow } = pair();
+/** `a` has dialled `b`, and neither has used the link for `linkIdleMs`. */
+const unusedPair = () => {
+  const world = pair();
+  const { clock, a, b } = world;
   a.keepConnected('ws://b', nodeId('b'));
   clock.advance(DEFAULT_CONFIG.redialMaxMs);
   b.keepConnected('ws://a', nodeId('a'));
@@ -387,6 +389,22 @@ links('a peer that agrees to an idle link and dials again at once loses no messa
     clock.advance(10);
   }
   clock.advance(DEFAULT_CONFIG.linkIdleMs);
+  return world;
+};
+
+links('a peer that keeps its link after an offer keeps it also when it dials again', () => {
+  const { clock, a, b, lost } = unusedPair();
+  b.keepOpen([nodeId('a')]);
+  a.closeIdle();
+  clock.advance(10);
+  b.keepConnected('ws://a/second');
+  clock.advance(2 * DEFAULT_CONFIG.helloTimeoutMs);
+  assert.ok(b.routes.every(({ node }) => node === 'a'));
+  assert.deepEqual([lost, a.linked, b.linked], [[], ['b'], ['a']]);
+});
+
+links('a peer that agrees to an idle link and dials again at once loses no message', () => {
+  const { clock, a, b, heard, lost, slow } = unusedPair();
   // The agreement is slow, so the new connection overtakes it.
   slow.add('link.idle');
   a.closeIdle();
