@@ -17,9 +17,11 @@ export type Watch = {
   refused(machine: string, key: Key, reply: object, asked?: object): void;
   /** The supervisor of the long-lived actors; called before it starts. */
   supervises(supervisor: AnyActorRef): void;
-  /** `message` with the cause of the current work, if that is recorded. */
+  /** Records `message` if it belongs to a recorded request, and adds the cause of the current work. */
   stamped<T extends PeerMessage>(message: T, to: NodeId): T;
-  /** Runs `task`; records it and its replies if `message` belongs to a recorded request. */
+  /** Whether a message that has arrived belongs to a recorded request. */
+  follows(message: PeerMessage): boolean;
+  /** Runs `task`, and records such a message and its replies. */
   follow(
     from: NodeId,
     message: PeerMessage & { readonly cause?: string },

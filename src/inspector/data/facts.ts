@@ -1,4 +1,5 @@
 /** What records say about messages, log lines and contexts: short, plain, without value bytes. */
+import type { Stamp } from '../../core/strong/ballots.ts';
 import type { TraceFacts } from '../../ports/trace.ts';
 import type { PeerMessage } from '../../wire/peer-messages.ts';
 import type { Facts } from './records.ts';
@@ -34,12 +35,26 @@ export const messageFacts = (message: PeerMessage): { readonly facts?: Facts } =
       return { facts: { role: message.role, bytes: message.record?.length ?? 0 } };
     case 'refused':
       return { facts: { code: message.code } };
+    case 'copies.ask':
+      return { facts: { keys: message.keys.length } };
+    case 'strong.prepare':
+      return { facts: { epoch: message.epoch, ballot: message.ballot.number } };
+    case 'strong.accept':
+      return { facts: { epoch: message.epoch, ballot: message.stamp.number } };
+    case 'strong.seen':
+    case 'strong.promised':
+      return { facts: stampFacts(message.stamp) };
     case 'strong.objected':
       return { facts: { objection: message.objection, promised: message.promised } };
     default:
       return {};
   }
 };
+
+/** The last proposal that an acceptor has accepted. */
+export const stampFacts = ({ epoch, number, sequence }: Stamp): Facts => ({
+  holds: epoch === 0 ? 'nothing' : `proposal ${sequence} of ballot ${number} in epoch ${epoch}`,
+});
 
 export const shortFacts = (facts: TraceFacts | undefined): Facts =>
   Object.fromEntries(

@@ -44,13 +44,18 @@ export class Ear implements CoordinatorWatch {
     this.input = input;
     if (!sampled) return;
     this.#cause = cause ?? recorder.causeOf(request);
+    const actor = `${machine} ${request}`;
     const tell = (happening: Happening): void =>
-      recorder.tell(`${machine} ${request}`, { ...happening, cause: this.#cause! });
+      recorder.tell(actor, { ...happening, cause: this.#cause! });
+    // The node records the messages that a call really sends.
+    const tellCall = (call: Happening): void => {
+      if (call.type !== 'sent') tell(call);
+    };
     const { facts } = inputFacts(input);
     tell({ type: 'born', what: machine, facts });
     const { ports } = input as { readonly ports: object };
-    const within = (task: () => void): void => recorder.within(this.#cause, task);
-    const listened = listenedPorts(ports, input, recorder.self, tell, within, recorder.guard);
+    const within = (task: () => void): void => recorder.within(this.#cause!, task, actor);
+    const listened = listenedPorts(ports, input, recorder.self, tellCall, within, recorder.guard);
     this.input = { ...input, ports: listened };
     this.inspect = translator(tell);
   }

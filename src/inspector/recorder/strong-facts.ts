@@ -1,7 +1,6 @@
 /** What the records of strong requests and of their rounds say: phases and ballots, never values. */
 import type { ConsensusInput } from '../../../actors/consensus.ts';
 import type { StrongRequestContext, StrongRequestInput } from '../../../actors/strong-request.ts';
-import type { Stamp } from '../../core/strong/ballots.ts';
 import type { StrongCommand } from '../../core/strong/commands.ts';
 import type { Facts } from '../data/records.ts';
 
@@ -51,8 +50,3 @@ export const voteFacts = (context: object | undefined): Facts | undefined => {
   };
   return input && voters && { votes: voters, majority: input.majority };
 };
-
-/** The last proposal that an acceptor has accepted. */
-export const stampFacts = ({ epoch, number, sequence }: Stamp): Facts => ({
-  holds: epoch === 0 ? 'nothing' : `proposal ${sequence} of ballot ${number} in epoch ${epoch}`,
-});

@@ -15,6 +15,7 @@ const record = (atMs, node, type, what, more = {}) => ({
   what,
   actor: node === 'n1' ? 'put 1' : 'replica',
   cause: 'n1.1',
+  ...('peer' in more && { request: 1 }),
   ...more,
 });
 
@@ -29,9 +30,11 @@ const PUT = [
   record(3, 'n2', 'heard', 'write', { peer: 'n1' }),
   record(3, 'n3', 'heard', 'write', { peer: 'n1' }),
   record(4, 'n3', 'sent', 'written', { peer: 'n1', facts: { durable: false } }),
+  record(5, 'n1', 'heard', 'written', { peer: 'n3', facts: { durable: false } }),
   record(5, 'n1', 'event', 'replica.acked', { facts: { node: 'n3', durable: false } }),
   record(9, 'n1', 'event', 'replica.acked', { facts: { node: 'n1', durable: true } }),
   record(20, 'n2', 'sent', 'written', { peer: 'n1', facts: { durable: true } }),
+  record(21, 'n1', 'heard', 'written', { peer: 'n2', facts: { durable: true } }),
   record(21, 'n1', 'event', 'replica.acked', { facts: { node: 'n2', durable: true } }),
   record(22, 'n1', 'ended', 'done'),
 ];
@@ -48,7 +51,7 @@ waterfall('each durable copy has a span for its disk, and the others have none',
 });
 
 waterfall('without the records of a replica its span is the round trip, and says so', () => {
-  const replayed = PUT.filter(({ node }) => node === 'n1');
+  const replayed = PUT.filter(({ node, type }) => node === 'n1' && type !== 'heard');
   assert.deepEqual(spans(replayed, 'disk'), [
     'n1 waiting for disk 1-9',
     'n2 disk and round trip 2-21',
