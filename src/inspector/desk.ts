@@ -70,8 +70,8 @@ const LOOP_PROBE_MS = 20;
 const LOOP_PROBES = 64;
 const VIEWERS_MAX = 32;
 const BACKLOG_MAX = 1000;
-/** Records of one flush. */
-const BATCH_MAX = 1000;
+/** Records of one flush. The first also holds the backlog. */
+const BATCH_MAX = 2 * BACKLOG_MAX;
 const STORIES_MAX = 256;
 const OPERATION_TIMEOUT_MS = 5000;
 /** Questions that wait for a turn (RULES A19). */
@@ -179,7 +179,7 @@ export class Desk {
     const key = keyOfText(operation.key);
     const scope = operation.scope === 'all' && ({ scope: 'all' } as const);
     const request = { key, strict: false, timeoutMs: OPERATION_TIMEOUT_MS, ...scope } as const;
-    recorder.within(cause, () => {
+    recorder.sampling(cause, () => {
       const { handle } = node.handler;
       if (operation.type === 'get') {
         handle({ type: 'get', ...request }, (reply) => answer(shownReply(reply, cause, values)));
@@ -212,7 +212,8 @@ export class Desk {
     if (known !== undefined) Object.assign(known, { expiresAtMs, sampleEvery, recordsLeft });
     else {
       if (this.#viewers.size >= VIEWERS_MAX) return;
-      const records = [...recorder.backlog(Math.min(BACKLOG_MAX, recordsLeft))];
+      // Half of the credit is left for new records, which would otherwise be dropped.
+      const records = [...recorder.backlog(Math.min(BACKLOG_MAX, recordsLeft >> 1))];
       this.#viewers.set(name, {
         tell,
         expiresAtMs,

@@ -1,4 +1,4 @@
-/** A request that a coordinator here has finished, and why it is remembered. */
+/** A request that this node has answered, and why it is remembered. */
 export type RequestSeen = {
   /** Its name, as `coterie story` takes it: `node.number`. */
   readonly cause: string;

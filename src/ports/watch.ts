@@ -1,20 +1,28 @@
 /** The seam between a node and its inspector: optional, and off by default. */
 import type { AnyActorRef, InspectionEvent } from 'xstate';
+import type { Watched } from '../core/base/deadline.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
+import type { HandledReply, HandledRequest } from '../wire/client-messages.ts';
 import type { PeerMessage, RequestId } from '../wire/peer-messages.ts';
 import type { RequestSeen } from './request-seen.ts';
 
 /** The name of a request and its story on all nodes. */
 export const causeOf = (node: NodeId, request: RequestId): string => `${node}.${request}`;
 
-/** Marks a coordinator that requests share. It is recorded if one of them is. */
-export type WatchedBatch = { readonly isRecorded: boolean };
-
 export type Watch = {
-  /** A coordinator is about to be born with `input`, on machine `machine`. */
-  born(request: RequestId, machine: string, input: unknown, batch?: WatchedBatch): CoordinatorWatch;
-  /** A request on `key` was answered `reply` before a coordinator was born for it. */
-  refused(machine: string, key: Key, reply: object, asked?: object): void;
+  /** A client has sent `request`. Undefined if it is none that is recorded, such as `status`. */
+  asked(request: HandledRequest): RequestWatch | undefined;
+  /** A Redis client has sent a command for so many `keys`, of which `key` is the first. */
+  commanded(name: string, key: Key | undefined, keys: number): RequestWatch | undefined;
+  /** The work that `requests` share. Without any, the current work. */
+  shared(requests?: readonly Watched[]): Watched | undefined;
+  /** A coordinator is about to be born with `input`. That of a batch works for its `members`. */
+  born(
+    request: RequestId,
+    machine: string,
+    input: unknown,
+    members?: readonly Watched[],
+  ): CoordinatorWatch;
   /** The supervisor of the long-lived actors; called before it starts. */
   supervises(supervisor: AnyActorRef): void;
   /** Records `message` if it belongs to a recorded request, and adds the cause of the current work. */
@@ -28,20 +36,26 @@ export type Watch = {
     reply: (message: PeerMessage) => void,
     task: (reply: (message: PeerMessage) => void) => void,
   ): void;
-  /** Runs `task` as part of a client's trace, given by its `traceparent`. */
-  traced(traceparent: string, task: () => void): void;
   /** `task`, to be run later as part of the current work. */
   bound(task: () => void): () => void;
-  /** The log has named a request: people will look for its story. */
-  named(request: RequestId): void;
+  /** The name of the current request. If it `isLogged`, people will look for its story. */
+  named(isLogged: boolean): string | undefined;
   /** What is remembered of requests on `key`, newest first. */
   requestsOn(key: Key): readonly RequestSeen[];
   /** A question or an answer of the inspector of another node. */
   receive(from: NodeId, message: PeerMessage): void;
 };
 
+/** Listens to one request of a client, or to one Redis command. */
+export type RequestWatch = Watched & {
+  /** Takes each reply to a request, including its parts. */
+  replied(reply: HandledReply): void;
+  /** Takes the result of a command. */
+  resulted(error: string | undefined): void;
+};
+
 /** Listens to one coordinator. */
-export type CoordinatorWatch = {
+export type CoordinatorWatch = Watched & {
   /** The input to use for the coordinator, with ports that may be listened to. */
   readonly input: unknown;
   /** Present for a recorded request, which must run as a stock actor with this observer. */

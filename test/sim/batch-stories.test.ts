@@ -230,14 +230,15 @@ stories('a traced put of a batch has its own story, and names that of the batch'
   });
   world.clock.advance(2000);
 
-  const [own, batch, ...others] = recorder.stories();
-  assert.deepEqual([own?.machine, own?.outcome, own?.key], ['batched-put', 'applied', 'k']);
-  assert.deepEqual([batch?.machine, others], ['put', []]);
-  assert.ok(own!.cause.endsWith(traceparent));
-  const started = recorder.replay(own!.cause)!.find(({ what }) => what === 'batch.started');
-  assert.deepEqual(started?.facts, { story: batch!.cause, requests: 3 });
-  assert.equal(recorder.replay(batch!.cause)![0]!.facts?.['batchOf'], 3);
-  assert.ok(replica.backlog().some((it) => it.cause === batch!.cause && it.what === 'write'));
+  const [own, ...others] = recorder.stories();
+  assert.deepEqual([own.command, own.outcome, own.key, others], ['put', 'applied', 'k', []]);
+  assert.ok(own.cause.endsWith(traceparent));
+  const replayed = recorder.replay(own.cause);
+  const { story, requests } = replayed.find(({ what }) => what === 'batch.started').facts;
+  const births = replayed.filter(({ type }) => type === 'born');
+  assert.deepEqual([births.map(({ what }) => what), requests], [['batched-put', 'put'], 3]);
+  assert.equal(births[1].facts.batchOf, 3);
+  assert.ok(replica.backlog().some((it) => it.cause === story && it.what === 'write'));
   assert.equal(recorder.gauges().hotKeys[0]?.count, ALONE + 3);
 });
 

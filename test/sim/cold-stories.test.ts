@@ -151,10 +151,10 @@ stories('a recorded request is still recorded after its wait, on every node', ()
   const { world, first, second } = coldAfter((made) => made.run(0, 'incr'), { watch });
   const [asked, owner] = [second, first].map((at) => recorders.get(world.hosts[at].id));
   const { handler } = world.hosts[second].node;
-  asked.within('wanted', () => handler.handle(requestOf('incr'), () => undefined));
+  asked.sampling('wanted', () => handler.handle(requestOf('incr'), () => undefined));
   world.clock.advance(500);
   for (const recorder of [asked, owner])
-    assert.ok(recorder.stories().some(({ cause }) => cause === 'wanted'));
+    assert.ok(recorder.backlog().some(({ type, cause }) => type === 'born' && cause === 'wanted'));
 });
 
 stories.run();

@@ -121,7 +121,7 @@ stories('the inspector shows the hedges of a node and of a client', async () => 
     assert.ok(labels.includes('hedge') && labels.includes('hedge won'), labels.join());
     hosts[0].clock.pause(150);
     await client.get('warm:0');
-    assert.equal(labelsOf('warm:0')[0], 'get · hedged');
+    assert.equal(labelsOf('warm:0')[1], 'get coordinator · hedged');
   });
 });
 

@@ -1,6 +1,9 @@
 /** What the inspector records of every kind of call in the comparison's table. */
 import * as assert from 'node:assert/strict';
-import { stepsOf } from '../../src/inspector/data/steps.ts';
+import { showKey } from '../../src/core/base/ids.ts';
+import { CLIENT, stepsOf } from '../../src/inspector/data/steps.ts';
+import { takeRecord, takeStory, traceOf } from '../../src/inspector/data/story-rows.ts';
+import { barsOf, criticalDisks } from '../../src/inspector/data/waterfall.ts';
 import { RunRecorder } from '../../src/inspector/recorder/recording.ts';
 import { suite } from '../suite.ts';
 import { runSituation } from './comparison/driver.ts';
@@ -8,39 +11,118 @@ import { KINDS } from './comparison/kinds.ts';
 import { SITUATIONS } from './comparison/situations.ts';
 
 const traces = suite('traces of every kind of call');
+const DISK_MS = 150;
 
-/** Makes each call once, and returns the steps of every request. */
-const stepsIn = async (name) => {
+/** Makes each call once, and returns every request with its steps. */
+const requestsIn = async ({ machines, ...situation }) => {
   const recorder = new RunRecorder();
-  const { machines, ...situation } = SITUATIONS[name];
   const once = Object.entries(KINDS).map(([kind, it]) => [kind, { ...it, startsMs: [0] }]);
   const kinds = Object.fromEntries(once);
   await runSituation({ ...situation, kinds, machines: { ...machines, watch: recorder.watch } }, 1);
-  const { title, nodes, records } = recorder.recording({ seed: 1, transcript: [] });
+  const { title, nodes, records, stories } = recorder.recording({ seed: 1, transcript: [] });
   assert.doesNotMatch(title, /left out/);
-  const requests = Map.groupBy(records, ({ cause }) => cause);
-  requests.delete(undefined);
+  const rows = new Map();
+  for (const record of records) takeRecord(rows, record);
+  for (const story of stories) takeStory(rows, story);
   // The run ends while the last requests still await late answers.
   const untilMs = records.at(-1).atMs - 1000;
-  const over = requests.values().filter((own) => own[0].atMs < untilMs);
-  return over.flatMap((own) => stepsOf(own, nodes)).toArray();
+  return stories
+    .filter(({ bornAtMs }) => bornAtMs < untilMs)
+    .map((story) => ({ story, steps: stepsOf(traceOf(rows, story.cause), nodes) }));
 };
 
-const labelsOf = (steps, wanted) =>
-  new Set(steps.filter(({ certainty }) => certainty === wanted).map(({ what }) => what));
+const messagesIn = (requests, wanted) =>
+  new Set(
+    requests.flatMap(({ steps }) =>
+      steps.flatMap(({ to, what, certainty }) => (to && certainty === wanted ? what : [])),
+    ),
+  );
 
-for (const situation of ['healthy', 'five nodes', 'two sites, scope all']) {
-  traces(`${situation}: no message is lost`, async () => {
-    const steps = await stepsIn(situation);
-    assert.deepEqual(labelsOf(steps, 'lost'), new Set());
-    const paired = labelsOf(steps, 'known');
+const lineOf = (node, type, key, atMs, ms, code) =>
+  `${node} ${type} ${key} at ${atMs.toFixed(2)} took ${ms.toFixed(2)}: ${code}`;
+
+/** Adds a line to `lines` for each request that a node answers on its client port. */
+const listenToClients = ({ world: { hosts, clock } }, lines) => {
+  for (const { id, node } of hosts) {
+    const { handle } = node.handler;
+    node.handler.handle = (request, reply, deadline) => {
+      const {
+        type,
+        requests: [{ group, channel, names, key = group ?? channel ?? names?.[0] }] = [request],
+      } = request;
+      const isListed = !deadline?.watched && !['ring', 'status', 'admin', 'scan'].includes(type);
+      const atMs = clock.nowMs;
+      const hear = (answer) => {
+        const shown = key === undefined ? '' : showKey(key);
+        if (isListed && !answer.type.startsWith('part'))
+          lines.push(lineOf(id, type, shown, atMs, clock.nowMs - atMs, answer.code ?? 'answered'));
+        reply(answer);
+      };
+      handle(request, hear, deadline);
+    };
+  }
+};
+
+for (const name of ['healthy', 'five nodes', 'two sites, scope all']) {
+  traces(`${name}: each request has one record, and no message is lost`, async () => {
+    const served = [];
+    const situation = SITUATIONS[name];
+    const arrange = (testbed) => {
+      situation.arrange?.(testbed);
+      listenToClients(testbed, served);
+    };
+    const requests = await requestsIn({ ...situation, arrange });
+    assert.deepEqual(messagesIn(requests, 'lost'), new Set());
+    const paired = messagesIn(requests, 'known');
     for (const type of ['written', 'answer', 'copies', 'operated', 'strong.accepted'])
       assert.ok(paired.has(type), type);
+
+    const listed = requests
+      .map(({ story }) => story)
+      .filter(({ machine }) => machine !== 'redis' && machine !== 'scan')
+      .map(({ node, machine, key, bornAtMs, replyMs, outcome }) =>
+        lineOf(
+          node,
+          machine,
+          key,
+          bornAtMs,
+          replyMs,
+          /^[A-Z]/.test(outcome) ? outcome : 'answered',
+        ),
+      );
+    assert.ok(listed.length > 100);
+    assert.deepEqual(listed.toSorted(), served.slice(0, listed.length).toSorted());
+    for (const { story, steps } of requests) {
+      const ends = steps.filter(({ from, to }) => from === CLIENT || to === CLIENT);
+      assert.deepEqual(
+        ends.map(({ what }) => what),
+        [story.command, story.outcome],
+      );
+      assert.ok(Math.abs(ends[1].atMs - story.replyMs) < 0.001);
+    }
   });
 }
 
+traces('with slow disks, every write blames the disks', async () => {
+  const before = ({ world }) => {
+    for (const { disk } of world.hosts) disk.faults.commitMs = [DISK_MS, DISK_MS];
+  };
+  const requests = await requestsIn({ before });
+  const slow = requests.filter(({ story }) => story.why === 'slow' && story.replyMs >= DISK_MS);
+  assert.ok(slow.length > 50);
+  const unexplained = slow.flatMap(({ story: { command, key, replyMs }, steps }) => {
+    const disks = criticalDisks(barsOf(steps), replyMs);
+    const waitedMs = disks.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
+    return waitedMs >= 0.9 * DISK_MS
+      ? []
+      : `${command} ${key}: ${Math.round(waitedMs)} of ${Math.round(replyMs)} ms`;
+  });
+  assert.deepEqual(unexplained, []);
+});
+
 traces('a broken link loses messages', async () => {
-  assert.ok(labelsOf(await stepsIn('a broken link at another node'), 'lost').size > 0);
+  const requests = await requestsIn(SITUATIONS['a broken link at another node']);
+  assert.ok(messagesIn(requests, 'lost').size > 0);
 });
 
 traces.run();

@@ -26,12 +26,13 @@ const PHRASES: Readonly<Record<string, string>> = {
   'event operation.answered': 'the operation finished',
   'sent ask site': 'requested a quorum in another site from',
   'event site.answered': 'a site reached its quorum',
-  'did reply': 'replying to the client',
+  'did reply': 'replying',
   'event replica.minted': 'new version written locally',
   'event mint.refused': 'the local write was refused',
   'event replica.answered': 'replica answered',
   'did read many': 'reading the local replicas',
   'sent read many': 'asked for many keys on',
+  'sent copies.ask': 'asked for many keys on',
   'event copies.answered': 'replica answered',
   'did avoid': 'leaving the remaining keys to single gets',
   'event replica.refused': 'replica refused',
@@ -62,6 +63,8 @@ const phraseOf = ({ actor, type, what, peer }: InspectionRecord): string => {
   const step = `${type} ${what}`;
   const phrase = OWN_PHRASES[`${actor.split(' ')[0]} ${step}`] ?? PHRASES[step];
   if (phrase !== undefined) return peer === undefined ? phrase : `${phrase} ${peer}`;
+  if (type === 'asked') return `a client asked for ${what}`;
+  if (type === 'answered') return 'answered the client';
   if (type === 'born') return `started ${what}`;
   if (type === 'heard') return `received ${what} from ${peer}`;
   if (peer === undefined) return `${type} ${what}`;

@@ -34,14 +34,16 @@ const list = (flags: ConnectionFlags): Promise<void> =>
       throw new CommandFailure(`${node} records no requests, because ${why}`, EXIT.notFound);
     }
     if (flags.json === true) return print(stories);
-    const rows = stories.map(({ cause, machine, key, outcome, why, replyMs }) => [
-      cause,
-      machine,
-      key,
-      plainOutcome(outcome),
-      why,
-      replyMs === undefined ? 'no reply' : `${replyMs.toFixed(1)} ms`,
-    ]);
+    const rows = stories.map(
+      ({ cause, machine, command = machine, key, outcome, why, replyMs }) => [
+        cause,
+        command,
+        key,
+        plainOutcome(outcome),
+        why,
+        replyMs === undefined ? 'no reply' : `${replyMs.toFixed(1)} ms`,
+      ],
+    );
     process.stdout.write(
       tableText(['STORY', 'OPERATION', 'KEY', 'OUTCOME', 'WHY RECORDED', 'LATENCY'], rows),
     );

@@ -4,16 +4,6 @@ import type { TraceFacts } from '../../ports/trace.ts';
 import type { PeerMessage } from '../../wire/peer-messages.ts';
 import type { Facts } from './records.ts';
 
-/** Names a request by the facts of its birth. It is empty if the name of its machine says as much. */
-export const commandIn = ({ command, commands, value }: Facts = {}): {
-  readonly command?: string;
-} => {
-  const names = (commands as readonly string[] | undefined)?.join(' ');
-  if (command !== undefined) return { command: `strong ${names ?? command}` };
-  if (value === 'tombstone') return { command: 'delete' };
-  return names === undefined ? {} : { command: names };
-};
-
 export const messageFacts = (message: PeerMessage): { readonly facts?: Facts } => {
   switch (message.type) {
     case 'write':

@@ -4,12 +4,13 @@
  * when somebody asks (replay.ts).
  */
 import { isBytes } from '../../core/base/realms.ts';
-import type { StorySummary } from './records.ts';
 
 export type KeptEvent = { readonly atMs: number; readonly event: { readonly type: string } };
 
 export type Story = {
-  readonly summary: StorySummary;
+  readonly machine: string;
+  readonly request: number;
+  readonly bornAtMs: number;
   readonly input: object;
   readonly events: readonly KeptEvent[];
   /** When it was buried. */

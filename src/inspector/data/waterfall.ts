@@ -28,6 +28,24 @@ export const barsOf = (steps: readonly Step[]): readonly Bar[] =>
     (a, b) => a.fromMs - b.fromMs,
   );
 
+/**
+ * The waits for disks that followed each other until the reply, the first one first. A wait that
+ * another has taken over, as a `sync` at a second replica does, counts until then.
+ */
+export const criticalDisks = (bars: readonly Bar[], replyMs: number): readonly Bar[] => {
+  const disks = bars.filter(({ kind }) => kind === 'disk');
+  const path: Bar[] = [];
+  let before = disks.filter(({ toMs, isOpen }) => isOpen !== true && toMs <= replyMs);
+  while (before.length > 0) {
+    const last = before.toSorted((a, b) => b.toMs - a.toMs || a.fromMs - b.fromMs)[0]!;
+    path.unshift(last);
+    before = disks
+      .filter(({ fromMs }) => fromMs < last.fromMs)
+      .map((bar) => ({ ...bar, toMs: Math.min(bar.toMs, last.fromMs) }));
+  }
+  return path;
+};
+
 const stateBars = (steps: readonly Step[]): readonly Bar[] => {
   const bars: Bar[] = [];
   const states = new Map<string, string | undefined>();
@@ -90,15 +108,17 @@ const replicaBars = (steps: readonly Step[]): readonly Bar[] =>
     const { kind, what, from, to, atMs, endMs } = asked;
     if (kind !== 'arrow' || to === undefined || from === CLIENT) return [];
     if (what === 'forward' || what === 'operate' || what === 'strong.request') return [];
-    const needsDisk = what === 'sync' || isDurable(asked);
+    const isVote = what === 'strong.prepare' || what === 'strong.accept';
+    const needsDisk = isVote || what === 'sync' || isDurable(asked);
     const answer = steps.slice(step).find(
       (each) =>
         each.kind === 'reply-arrow' &&
         each.from === to &&
         each.to === from &&
+        each.request === asked.request &&
         // A late promise may come after the accept was sent.
         (what !== 'strong.accept' || !each.what.endsWith('promised')) &&
-        isDurable(each) === needsDisk,
+        (isVote || isDurable(each) === needsDisk),
     );
     if (answer === undefined) return [];
     const recorded = needsDisk ? DISK_LABEL : `handling ${what}`;

@@ -3,7 +3,7 @@ import { signal } from '@preact/signals';
 import { idleTicksOf } from '../data/idle-ticks.ts';
 import type { LogRow as Row } from './record-history.ts';
 import { isLogEvent } from '../data/records.ts';
-import type { InspectionRecord, Recording } from '../data/records.ts';
+import type { InspectionRecord } from '../data/records.ts';
 import {
   ClockTime,
   CutOff,
@@ -21,6 +21,7 @@ import {
 import { spansOf } from '../data/spans.ts';
 import { exportOf } from '../data/story-rows.ts';
 import { inPlainWords } from '../data/words.ts';
+import { withKeptTraces } from './kept-traces.ts';
 import { perfettoOf } from './perfetto.ts';
 import { openStory } from './story.tsx';
 import { droppedTotal, frozen, happened, memberIds, records, stories, tick } from './store.ts';
@@ -29,6 +30,8 @@ const ROWS_MAX = 300;
 /** The types of records, and what the page calls them. */
 const KINDS: Readonly<Record<InspectionRecord['type'], string>> = {
   log: 'log',
+  asked: 'request',
+  answered: 'reply',
   event: 'event',
   state: 'state',
   sent: 'sent',
@@ -89,21 +92,18 @@ export const Log = () => {
           />
           <Pause frozen={frozen} rows={happened} />
           <span class="muted">save all records, unfiltered:</span>
-          <button
-            title="a recording for this page; requests that were not sampled have only their outcome"
-            onClick={() => save('coterie-log.json', exported(all))}
-          >
+          <button title="a recording for this page" onClick={() => void saveRecording()}>
             JSON
           </button>
           <button
             title="opens in Perfetto and in chrome://tracing"
-            onClick={() => save('coterie-trace.json', perfettoOf(all.filter(isRecord)))}
+            onClick={() => save('coterie-trace.json', perfettoOf(happened().filter(isRecord)))}
           >
             Perfetto
           </button>
           <button
             title="requests as spans, to be posted to /v1/traces of a collector"
-            onClick={() => save('coterie-spans.json', spansOf(all.filter(isRecord)))}
+            onClick={() => save('coterie-spans.json', spansOf(happened().filter(isRecord)))}
           >
             OTLP
           </button>
@@ -253,9 +253,11 @@ const toggle = (kind: string): void => {
   hidden.value = next;
 };
 
-const exported = (all: readonly Row[]): Recording => {
+const saveRecording = async (): Promise<void> => {
+  const told = happened().filter(isRecord);
   const summaries = [...stories.values()].flatMap(({ summary }) => summary ?? []);
-  return exportOf(new Date().toISOString(), memberIds.value, all.filter(isRecord), summaries);
+  const all = await withKeptTraces(told, summaries);
+  save('coterie-log.json', exportOf(new Date().toISOString(), memberIds.value, all, summaries));
 };
 
 const save = (name: string, content: object): void => {

@@ -1,8 +1,6 @@
 /** The live list of requests, and beside it the open one. */
 import { signal } from '@preact/signals';
-import { commandIn } from '../data/facts.ts';
 import type { InspectionRecord } from '../data/records.ts';
-import { nested } from '../data/story-rows.ts';
 import type { StoryRow } from '../data/story-rows.ts';
 import {
   ClockTime,
@@ -45,12 +43,10 @@ export const Requests = () => {
   void tick.value;
   const known = [...(frozenStories.value ?? held.value ?? stories.values())]
     .filter(({ startMs }) => startMs <= playhead.value)
-    // A replica's part may arrive before the coordinator's birth, or without it.
-    .filter(({ summary, records }) => summary !== undefined || records.some(isBirth))
+    // Batches are no requests, and a replica's part may arrive first.
+    .filter(({ summary, records }) => summary !== undefined || records.some(isArrival))
     .sort((a, b) => b.startMs - a.startMs);
-  const rows = nested(known)
-    .map((request) => request.map(rowView))
-    .filter((request) => request.some(matches));
+  const rows = known.map(rowView).filter(matches);
   const cause = selectedCause.value;
   const selected = cause === undefined ? undefined : stories.get(cause);
   return (
@@ -141,19 +137,17 @@ type RowView = {
 };
 
 const rowView = ({ cause, summary, records, startMs }: StoryRow): RowView => {
-  const births = records.filter(isBirth);
-  const born = births.find(({ what }) => what !== 'forward') ?? births[0];
-  const reply = records.find(({ type, what }) => type === 'did' && what === 'reply');
-  const { command = summary?.command } = commandIn(born?.facts);
-  const node = summary?.node ?? born?.node ?? cause.split('.')[0]!;
+  const asked = records.find(isArrival);
+  const { key = '', keys = 1 } = summary ?? asked?.facts ?? {};
+  const node = summary?.node ?? asked?.node ?? cause.split('.')[0]!;
   return {
     cause,
     startMs,
-    operation: command ?? summary?.machine ?? born?.what ?? '?',
-    key: summary?.key ?? String(born?.facts?.['key'] ?? ''),
+    operation: summary?.command ?? summary?.machine ?? asked?.what ?? '?',
+    key: Number(keys) > 1 ? `${key} and ${Number(keys) - 1} more` : String(key),
     node,
-    replyMs: summary?.replyMs ?? (reply === undefined ? undefined : reply.atMs - startMs),
-    outcome: summary?.outcome ?? String(reply?.facts?.['outcome'] ?? unanswered(node, startMs)),
+    replyMs: summary?.replyMs,
+    outcome: summary?.outcome ?? unanswered(node, startMs),
     why: summary?.why ?? 'sampled',
   };
 };
@@ -165,7 +159,7 @@ const unanswered = (node: string, startMs: number): string => {
   return life !== undefined && life.bornAtMs > startMs ? 'its node restarted' : 'under way';
 };
 
-const isBirth = ({ type }: InspectionRecord): boolean => type === 'born';
+const isArrival = ({ type }: InspectionRecord): boolean => type === 'asked';
 
 const matches = (row: RowView): boolean => {
   if (why.value !== 'all' && row.why !== why.value) return false;
@@ -176,7 +170,7 @@ const matches = (row: RowView): boolean => {
 };
 
 /** `wide` columns are hidden on a phone, and beside an open request so is the outcome. */
-const RequestTable = ({ rows }: { readonly rows: readonly (readonly RowView[])[] }) => (
+const RequestTable = ({ rows }: { readonly rows: readonly RowView[] }) => (
   <Steady held={held} rows={() => stories.values()}>
     <table class="rows">
       <thead>
@@ -184,44 +178,41 @@ const RequestTable = ({ rows }: { readonly rows: readonly (readonly RowView[])[]
           <th class="wide">time</th>
           <th>operation</th>
           <th>key</th>
-          <th class="wide">coordinator</th>
+          <th class="wide">node</th>
           <th class="number">reply</th>
           <th class="outcome">outcome</th>
         </tr>
       </thead>
       <tbody>
-        {rows.slice(0, ROWS_MAX).flatMap((request) =>
-          request.map((row, at) => (
-            <tr
-              key={request[0]!.cause + row.cause}
-              class={at > 0 ? 'part' : ''}
-              data-cause={row.cause}
-              tabIndex={0}
-              aria-selected={row.cause === selectedCause.value}
-              onClick={() => selectStory(row.cause)}
-              onKeyDown={(event) => {
-                if (event.key === 'Enter') selectStory(row.cause);
-                moveFocus(event);
-              }}
-            >
-              <td class="mono wide">
-                <ClockTime atMs={row.startMs} />
-              </td>
-              <td class="operation">{row.operation}</td>
-              <td class="key">{at > 0 ? '' : row.key}</td>
-              <td class="wide">
-                <NodeName id={row.node} />
-              </td>
-              <td class={`number mono ${row.why}`} title={plainOutcome(row.outcome)}>
-                {duration(row.replyMs)}
-              </td>
-              <td class="outcome">
-                {plainOutcome(row.outcome)}{' '}
-                {row.why === 'sampled' ? null : <span class={`tag ${row.why}`}>{row.why}</span>}
-              </td>
-            </tr>
-          )),
-        )}
+        {rows.slice(0, ROWS_MAX).map((row) => (
+          <tr
+            key={row.cause}
+            data-cause={row.cause}
+            tabIndex={0}
+            aria-selected={row.cause === selectedCause.value}
+            onClick={() => selectStory(row.cause)}
+            onKeyDown={(event) => {
+              if (event.key === 'Enter') selectStory(row.cause);
+              moveFocus(event);
+            }}
+          >
+            <td class="mono wide">
+              <ClockTime atMs={row.startMs} />
+            </td>
+            <td class="operation">{row.operation}</td>
+            <td class="key">{row.key}</td>
+            <td class="wide">
+              <NodeName id={row.node} />
+            </td>
+            <td class={`number mono ${row.why}`} title={plainOutcome(row.outcome)}>
+              {duration(row.replyMs)}
+            </td>
+            <td class="outcome">
+              {plainOutcome(row.outcome)}{' '}
+              {row.why === 'sampled' ? null : <span class={`tag ${row.why}`}>{row.why}</span>}
+            </td>
+          </tr>
+        ))}
       </tbody>
     </table>
     <CutOff found={rows.length} shown={ROWS_MAX} />

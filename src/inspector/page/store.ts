@@ -15,7 +15,7 @@ import type {
 } from '../data/records.ts';
 import { RecordHistory } from './record-history.ts';
 import type { LogRow } from './record-history.ts';
-import { forgetOldest, takeStory } from '../data/story-rows.ts';
+import { forgetOldest, takeStory, traceOf } from '../data/story-rows.ts';
 import type { StoryRow } from '../data/story-rows.ts';
 
 export type NodeSeen = {
@@ -250,8 +250,8 @@ export const happened = (): readonly LogRow[] => {
  */
 export const tellingSince = (cause: string): readonly string[] => {
   if (records.some((each) => 'dropped' in each)) return [];
-  const { records: ofCause = [], startMs = 0 } = stories.get(cause) ?? {};
-  const sinceMs = Math.max(...ofCause.map(({ atMs }) => atMs)) + ARRIVED_MS;
+  const { startMs = 0 } = stories.get(cause) ?? {};
+  const sinceMs = Math.max(...traceOf(stories, cause).map(({ atMs }) => atMs)) + ARRIVED_MS;
   const telling = new Set(records.flatMap(({ atMs, node }) => (atMs > sinceMs ? node : [])));
   return [...telling].filter((node) => (shown.completeSinceMs.get(node) ?? Infinity) <= startMs);
 };

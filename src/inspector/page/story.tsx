@@ -3,7 +3,7 @@ import { computed, signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { InspectionRecord } from '../data/records.ts';
-import { unrecordedNodes, withReplayed } from '../data/story-rows.ts';
+import { isWhole, traceOf, withReplayed } from '../data/story-rows.ts';
 import type { StoryRow } from '../data/story-rows.ts';
 import {
   Empty,
@@ -17,7 +17,7 @@ import {
 } from './bits.tsx';
 import { MachineChart } from './chart.tsx';
 import { Sequence } from './sequence.tsx';
-import { CLIENT, hasBeginning, stepsOf } from '../data/steps.ts';
+import { CLIENT, coordinatorAt, stepsOf } from '../data/steps.ts';
 import type { Step } from '../data/steps.ts';
 import { ask, recording, selectedCause, stories, tellingSince, tick } from './store.ts';
 import { show } from './views.ts';
@@ -28,7 +28,7 @@ const STEP_MS = 600;
 const cursor = signal(0);
 const drawing = signal<'sequence' | 'waterfall'>('sequence');
 const playing = signal(false);
-/** Replayed records, by `node cause`. */
+/** Replayed records, by cause. */
 const fetched = signal<ReadonlyMap<string, readonly InspectionRecord[]>>(new Map());
 const trouble = signal<string | undefined>(undefined);
 
@@ -36,8 +36,7 @@ const trouble = signal<string | undefined>(undefined);
 const progress = computed(() => {
   void tick.value;
   const cause = selectedCause.value ?? '';
-  const { records, summary } = stories.get(cause) ?? {};
-  return `${records?.length} ${summary?.request} ${tellingSince(cause).join()}`;
+  return `${traceOf(stories, cause).length} ${stories.get(cause)?.summary?.outcome} ${tellingSince(cause).join()}`;
 });
 
 /** Opens a request at its last step, or at `step`. */
@@ -54,14 +53,14 @@ export const openStory = (cause: string | undefined): void => {
   show('requests');
 };
 
-/** A coordinator's node keeps its events, even if they were not recorded or the records are gone. */
+/** The node that was asked keeps its coordinators' events, even if they were not recorded or the records are gone. */
 const fetchReplay = (node: string, cause: string): void => {
   if (recording.value !== undefined) {
     trouble.value = 'The recording has the outcome of this request, but not its events.';
     return;
   }
   ask<readonly InspectionRecord[]>(node, { type: 'story', cause }).then(
-    (records) => (fetched.value = new Map(fetched.value).set(`${node} ${cause}`, records)),
+    (records) => (fetched.value = new Map(fetched.value).set(cause, records)),
     (error: Error) => {
       if (selectedCause.value === cause) trouble.value = error.message;
     },
@@ -83,15 +82,17 @@ export const Story = ({
   readonly title: ComponentChildren;
 }) => {
   void progress.value;
-  const unrecorded = unrecordedNodes(row, row.records);
-  const replayed = unrecorded.flatMap((node) => fetched.value.get(`${node} ${row.cause}`) ?? []);
-  const records = withReplayed(row.records, replayed);
-  const isPartial = !hasBeginning(records) || unrecordedNodes(row, records).length > 0;
-  const steps = stepsOf(records, unrecorded.length > 0 ? [] : tellingSince(row.cause));
+  const { cause, summary } = row;
+  const recorded = traceOf(stories, cause);
+  const needsReplay = !isWhole(summary, recorded);
+  const replayed = (needsReplay && fetched.value.get(cause)) || [];
+  const records = withReplayed(recorded, replayed);
+  const isPartial = !isWhole(summary, records);
+  const steps = stepsOf(records, needsReplay ? [] : tellingSince(cause));
   const at = Math.min(cursor.value, steps.length - 1);
   useEffect(() => {
-    for (const node of unrecorded) fetchReplay(node, row.cause);
-  }, [row.cause, unrecorded.join()]);
+    if (needsReplay && summary !== undefined) fetchReplay(summary.node, cause);
+  }, [cause, needsReplay, summary?.node]);
   const isLast = at >= steps.length - 1;
   // A live page is drawn more often than a step lasts, so only a new step may restart the timer.
   useEffect(() => {
@@ -132,7 +133,7 @@ export const Story = ({
               : 'No trace of this request is available'
           }
         >
-          {trouble.value ?? 'The coordinating node is replaying the events of this request.'}
+          {trouble.value ?? 'The node that was asked is replaying the events of this request.'}
         </Empty>
       ) : (
         <>
@@ -140,8 +141,8 @@ export const Story = ({
             <p class="note">This trace is partial: the records of a coordinator are missing.</p>
           ) : replayed.length > 0 ? (
             <p class="note">
-              Replayed from the events that its coordinator kept. Where other nodes have no records,
-              their part is assumed, and drawn dashed.
+              This is the part of {summary?.node}, replayed from the events that it kept. Where
+              other nodes have no records, their part is assumed, and drawn dashed.
             </p>
           ) : null}
           <Failure steps={steps} />
@@ -216,9 +217,7 @@ const Scrubber = ({
 /** The machine at the chosen step: its chart, its quorum, the last message. */
 const Moment = ({ steps, at }: { readonly steps: readonly Step[]; readonly at: number }) => {
   const step = steps[at]!;
-  const actors = [...new Set(steps.map(({ actor }) => actor))].filter((each) => each.includes(' '));
-  const coordinator = actors.find((each) => !each.startsWith('forward')) ?? actors[0] ?? step.actor;
-  const actor = actors.includes(step.actor) ? step.actor : coordinator;
+  const actor = coordinatorAt(steps, at) ?? step.actor;
   const until = steps.slice(0, at + 1).filter((each) => each.actor === actor);
   const state = until.findLast(({ kind }) => kind === 'state');
   return (
@@ -226,7 +225,7 @@ const Moment = ({ steps, at }: { readonly steps: readonly Step[]; readonly at: n
       <h3>
         {shortActor(actor)} on{' '}
         <NodeName
-          id={until[0]?.from === 'client' ? (until[0].to ?? '') : (until[0]?.from ?? step.from)}
+          id={steps.find((each) => each.actor === actor && each.kind === 'born')?.from ?? step.from}
         />
       </h3>
       <p class="what">

@@ -2,7 +2,7 @@
 import { ticksUpTo } from '../data/axis.ts';
 import { CLIENT } from '../data/steps.ts';
 import type { Step } from '../data/steps.ts';
-import { barsOf, endOf } from '../data/waterfall.ts';
+import { barsOf, criticalDisks, endOf } from '../data/waterfall.ts';
 import type { Bar } from '../data/waterfall.ts';
 import { NodeName, duration } from './bits.tsx';
 import { colourOf } from './store.ts';
@@ -69,12 +69,12 @@ export const Waterfall = ({ steps, cursor, onSelect }: Props) => {
   );
 };
 
-/** Names the last disk that finished before the reply. */
 const replyText = (bars: readonly Bar[], replyMs: number): string => {
   const reply = `Replied after ${duration(replyMs)} (dashed line).`;
-  const disk = bars
-    .filter(({ kind, toMs, isOpen }) => kind === 'disk' && isOpen !== true && toMs <= replyMs)
-    .sort((a, b) => b.toMs - a.toMs)[0];
-  if (disk === undefined) return reply;
-  return `${reply} Waiting for the disk of ${disk.node} took ${duration(disk.toMs - disk.fromMs)}.`;
+  const disks = criticalDisks(bars, replyMs);
+  if (disks.length === 0) return reply;
+  const waitedMs = disks.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
+  const long = disks.filter(({ fromMs, toMs }) => toMs - fromMs >= waitedMs / (4 * disks.length));
+  const nodes = [...new Set(long.map(({ node }) => node))].join(' and ');
+  return `${reply} Waiting for the disk of ${nodes} took ${duration(waitedMs)}.`;
 };

@@ -1,19 +1,18 @@
-/** Listens to one coordinator, and keeps its story if the request was worth a look. */
+/** Listens to one coordinator, and keeps its story for the requests that want it. */
 import type { InspectionEvent } from 'xstate';
 import { liveSiblings } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type { RequestId } from '../../wire/peer-messages.ts';
 import type { Recorder } from './recorder.ts';
-import { commandIn } from '../data/facts.ts';
-import type { StorySummary } from '../data/records.ts';
 import { withoutValues } from '../data/story.ts';
 import type { KeptEvent, Story } from '../data/story.ts';
-import { inputFacts, listenedPorts, refusalIn, replyFacts, translator } from './translate.ts';
+import { inputFacts, listenedPorts, translator } from './translate.ts';
 import type { Happening } from './translate.ts';
+import type { Work } from './work.ts';
 import type { CoordinatorWatch } from '../../ports/watch.ts';
 import type { RowPage } from '../../core/quorum/row-page.ts';
 
-/** Keeps the events of one coordinator, and records them at once if its request is sampled. */
+/** Keeps the events of one coordinator, and records them at once if its work is sampled. */
 export class Ear implements CoordinatorWatch {
   readonly input: unknown;
   readonly inspect: ((event: InspectionEvent) => void) | undefined;
@@ -21,43 +20,45 @@ export class Ear implements CoordinatorWatch {
   readonly #machine: string;
   readonly #request: RequestId;
   readonly #given: object;
-  readonly #cause: string | undefined;
+  readonly #work: Work;
   /** Monotonic, like all times here. */
   readonly #bornAtMs: number;
+  #endedAtMs: number | undefined;
   #heard: Heard | undefined;
-  #replyMs: number | undefined;
-  #reply: object | undefined;
+  #keepers: Stories[] | undefined;
+  #kept: (() => Story | undefined) | undefined;
 
-  constructor(
-    recorder: Recorder,
-    machine: string,
-    request: RequestId,
-    input: object,
-    cause: string | undefined,
-    sampled: boolean,
-  ) {
+  constructor(recorder: Recorder, machine: string, request: RequestId, input: object, work: Work) {
     this.#recorder = recorder;
     this.#machine = machine;
     this.#request = request;
     this.#given = input;
     this.#bornAtMs = recorder.monotonicMs();
     this.input = input;
-    if (!sampled) return;
-    this.#cause = cause ?? recorder.causeOf(request);
-    const actor = `${machine} ${request}`;
-    const tell = (happening: Happening): void =>
-      recorder.tell(actor, { ...happening, cause: this.#cause! });
+    this.#work = work;
+    const { cause } = work;
+    if (cause === undefined) return;
+    const actor = this.#actor;
+    this.#work = { ...work, actor };
+    const tell = (happening: Happening): void => recorder.tell(actor, { ...happening, cause });
     // The node records the messages that a call really sends.
     const tellCall = (call: Happening): void => {
       if (call.type !== 'sent') tell(call);
     };
-    const { facts } = inputFacts(input);
-    tell({ type: 'born', what: machine, facts });
+    tell({ type: 'born', what: machine, facts: inputFacts(input).facts });
     const { ports } = input as { readonly ports: object };
-    const within = (task: () => void): void => recorder.within(this.#cause!, task, actor);
+    const within = (task: () => void): void => this.within(task);
     const listened = listenedPorts(ports, input, recorder.self, tellCall, within, recorder.guard);
     this.input = { ...input, ports: listened };
     this.inspect = translator(tell);
+  }
+
+  get #actor(): string {
+    return `${this.#machine} ${this.#request}`;
+  }
+
+  within(task: () => void): void {
+    this.#recorder.doing(this.#work, task);
   }
 
   heard(event: Heard['event']): void {
@@ -66,25 +67,27 @@ export class Ear implements CoordinatorWatch {
 
   replied(reply: object): void {
     const nowMs = this.#recorder.monotonicMs();
-    this.#replyMs = nowMs - this.#bornAtMs;
-    this.#reply = reply;
-    this.#recorder.replied(this.#machine, this.#replyMs, nowMs);
+    this.#recorder.replied(this.#machine, nowMs - this.#bornAtMs, nowMs);
+    const { type, record } = reply as { type?: string; record?: RecordOfKey };
+    // Mostly there is one sibling, and no need to see whether it is live.
+    const hasSeveral = type === 'value' && record !== undefined && record.siblings.length > 1;
+    if (hasSeveral && liveSiblings(record).length > 1) this.#recorder.sawSiblings();
   }
 
   ended(how: 'done' | 'crashed' | 'stopped'): void {
-    const recorder = this.#recorder;
-    if (this.#cause !== undefined) {
-      const actor = `${this.#machine} ${this.#request}`;
-      recorder.tell(actor, { type: 'ended', what: how, cause: this.#cause });
-    }
-    const isNamed = recorder.takeNamed(this.#request);
-    // The log named it as slow, timed from an earlier moment than here.
-    const why = this.#why() ?? (isNamed ? 'slow' : undefined);
-    recorder.buried(this.#machine, why);
-    if (why === undefined || this.#rowsHeard() > ROWS_KEPT_MAX) return;
-    if (recorder.hasRoomFor(isNamed || this.#cause !== undefined)) {
-      recorder.keep(this.#story(why, how));
-    }
+    const { cause } = this.#work;
+    this.#endedAtMs = this.#recorder.monotonicMs();
+    if (cause !== undefined) this.#recorder.tell(this.#actor, { type: 'ended', what: how, cause });
+    this.#recorder.buried(this.#machine);
+    if (this.#keepers !== undefined) for (const stories of this.#keepers) this.keepIn(stories);
+  }
+
+  /** Once the coordinator has ended, `stories` hold a copy without values in place of this ear. */
+  keepIn(stories: Stories): void {
+    if (this.#endedAtMs === undefined) {
+      (this.#keepers ??= []).push(stories);
+      stories.set(this.#actor, () => this.#story());
+    } else stories.set(this.#actor, (this.#kept ??= constant(this.#story())));
   }
 
   #rowsHeard(): number {
@@ -95,48 +98,29 @@ export class Ear implements CoordinatorWatch {
     return rows;
   }
 
-  #story(why: StorySummary['why'], how: string): Story {
+  #story(): Story | undefined {
+    if (this.#rowsHeard() > ROWS_KEPT_MAX) return undefined;
     const recorder = this.#recorder;
     const events: KeptEvent[] = [];
     for (let heard = this.#heard; heard !== undefined; heard = heard.before) {
       const { event, atMs } = heard;
       events.unshift({ atMs: recorder.wallMs(atMs), event: withoutValues(event) });
     }
-    const input = withoutValues(this.#given);
-    const batches = events.flatMap(({ event }) => (event as { story?: string }).story ?? []);
-    const summary = { ...this.#summary(why, how), ...(batches.length > 0 && { batches }) };
-    return { summary, input, events, endedAtMs: recorder.nowMs() };
-  }
-
-  #why(): StorySummary['why'] | undefined {
-    const { type, record } = (this.#reply ?? {}) as { type?: string; record?: RecordOfKey };
-    if (type === undefined || type === 'failed' || type === 'no majority') return 'failed';
-    if (refusalIn(this.#reply) !== undefined) return 'failed';
-    // Mostly there is one sibling, and no need to see whether it is live.
-    if (type === 'value' && record !== undefined && record.siblings.length > 1) {
-      if (liveSiblings(record).length > 1) return 'siblings';
-    }
-    if (this.#replyMs! > this.#recorder.slowMs) return 'slow';
-    return this.#cause === undefined ? undefined : 'sampled';
-  }
-
-  #summary(why: StorySummary['why'], how: string): StorySummary {
-    const outcome = this.#reply === undefined ? how : String(replyFacts(this.#reply)['outcome']);
-    const { key, facts } = inputFacts(this.#given);
     return {
-      cause: this.#cause ?? this.#recorder.causeOf(this.#request),
-      node: this.#recorder.self,
       machine: this.#machine,
       request: this.#request,
-      key,
-      ...commandIn(facts),
-      bornAtMs: this.#recorder.wallMs(this.#bornAtMs),
-      ...(this.#replyMs === undefined ? {} : { replyMs: this.#replyMs }),
-      outcome,
-      why,
+      input: withoutValues(this.#given),
+      events,
+      bornAtMs: recorder.wallMs(this.#bornAtMs),
+      endedAtMs: recorder.wallMs(this.#endedAtMs ?? recorder.monotonicMs()),
     };
   }
 }
+
+type Stories = Map<string, () => Story | undefined>;
+
+/** A closure of the ear would keep its values alive. */
+const constant = (story: Story | undefined) => (): Story | undefined => story;
 
 /** The story of a range copies every record that it heard of, so that of a large page is not kept. */
 const ROWS_KEPT_MAX = 250;

@@ -8,10 +8,10 @@ import type { Caused, PeerMessage, RequestId } from '../../wire/peer-messages.ts
 import { messageFacts } from '../data/facts.ts';
 import type { Happening } from './translate.ts';
 
-/** The recorded request that some work belongs to, and the actor that does it. */
-export type Work = { readonly cause: string; readonly actor: string };
+/** The recorded request that a message belongs to, and the actor that sends or handles it. */
+export type Owner = { readonly cause: string; readonly actor: string };
 
-type Exchange = Work & {
+type Exchange = Owner & {
   readonly beganMs: number;
   /** They have sent or been sent the cause with this number, so they recognise the number too. */
   readonly informed: Set<NodeId>;
@@ -68,7 +68,7 @@ export class MessageTap {
   }
 
   /** Records `message` if it has a known number, or is sent by recorded `work`. */
-  sent(to: NodeId, message: PeerMessage, work: Work | undefined): void {
+  sent(to: NodeId, message: PeerMessage, work: Owner | undefined): void {
     const known = this.#exchangeOf(message);
     const owner = known ?? work;
     if (owner === undefined) return;
@@ -80,7 +80,7 @@ export class MessageTap {
   }
 
   /** Records `message`, which has a cause or a known number, and returns whose work it is. */
-  heard(from: NodeId, message: PeerMessage & Caused): Work | undefined {
+  heard(from: NodeId, message: PeerMessage & Caused): Owner | undefined {
     const { type, cause } = message;
     const known = this.#exchangeOf(message);
     const work = cause !== undefined && hasCause(type) ? { cause, actor: HANDLERS[type] } : known;
@@ -94,7 +94,7 @@ export class MessageTap {
     type: 'sent' | 'heard',
     peer: NodeId,
     message: PeerMessage,
-    { cause, actor }: Work,
+    { cause, actor }: Owner,
     isUntraced: boolean,
   ): void {
     const about = { type, what: message.type, peer, cause, request: numberOf(message) };
@@ -107,7 +107,7 @@ export class MessageTap {
     return this.#exchanges.get(numberOf(message));
   }
 
-  #remember(message: PeerMessage, { cause, actor }: Work): Exchange | undefined {
+  #remember(message: PeerMessage, { cause, actor }: Owner): Exchange | undefined {
     const request = numberOf(message);
     if (request === 0) return undefined;
     const beganMs = this.#clock.monotonicMs();

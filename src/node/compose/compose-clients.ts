@@ -4,7 +4,7 @@ import { KEY_BYTES_MAX } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { VERSION } from '../../core/base/version.ts';
 import { CONTEXT_BYTES_MAX } from '../../core/record/context.ts';
-import { causeOf } from '../../ports/watch.ts';
+import { watchingRequests } from '../clients/client-api/watched-requests.ts';
 import { MANY_MAX } from '../../wire/client-messages.ts';
 import type { ClientHandler, HandledRequest } from '../../wire/client-messages.ts';
 import type { CapabilitySet } from '../runtime/capability/capability-set.ts';
@@ -37,10 +37,11 @@ export const composeClients = (
   components: Components,
   capabilities: CapabilitySet,
 ): Clients => {
-  const { self, config, clock, digest, trace, admit, watch, logKeys = 'prefix' } = parts;
-  const { nursery, meters, strongKeys, stalls, turns, budget, clocks, prefixDefaults } = components;
+  const { config, clock, digest, trace, admit, watch, logKeys = 'prefix' } = parts;
+  const { meters, strongKeys, stalls, turns, budget, clocks, prefixDefaults } = components;
   const isStrong = (key: Key): boolean => strongKeys.shardOf(key) !== undefined;
-  const { needs, handle } = anyRequest({ ...components, watch }, capabilities);
+  const { needs, handle } = anyRequest(components, capabilities);
+  const watched = watch === undefined ? handle : watchingRequests(watch, handle);
   const deadlineOf = (request: HandledRequest): Deadline =>
     new Deadline(stalls, timeoutMsOf(request, config.requestTimeoutMs));
   const limited = rateLimited(SLOW_LOGS_PER_SECOND, clock);
@@ -54,16 +55,16 @@ export const composeClients = (
     incidents: components.incidents,
     answered: (request, reply, ms) => components.overload.answered(request, reply, ms),
     named: () => {
-      const { answering } = nursery;
-      if (answering === undefined) return undefined;
-      limited(() => watch?.named(answering));
-      return causeOf(self, answering);
+      let isLogged = false;
+      limited(() => (isLogged = true));
+      return watch?.named(isLogged);
     },
+    watch,
   });
   const handler: ClientHandler = {
     welcome: () => welcomeOf(parts, components),
     handle: activity.timer.around((request, reply, deadline = deadlineOf(request)) =>
-      handle(request, reply, deadline),
+      watched(request, reply, deadline),
     ),
     isStrong,
     deadlineOf,

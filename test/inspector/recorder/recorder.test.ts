@@ -2,7 +2,6 @@
 import * as assert from 'node:assert/strict';
 import { keyOfText, nodeId } from '../../../src/core/base/ids.ts';
 import { Recorder } from '../../../src/inspector/recorder/recorder.ts';
-import type { StorySummary } from '../../../src/inspector/data/records.ts';
 import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
 import type { RequestId } from '../../../src/wire/peer-messages.ts';
 import { suite } from '../../suite.ts';
@@ -11,19 +10,29 @@ const recorders = suite('what is remembered of requests');
 
 const STORIES_PER_SECOND = 20;
 
+const TIMEOUT = { type: 'failed', code: 'TIMEOUT' };
+const noWork = () => undefined;
+
 const setup = () => {
   const world = new WorldClock();
   const recorder = new Recorder({ self: nodeId('n1'), clock: new LifeClock(world) });
   let requests = 0;
-  const fail = (count: number): void => {
-    for (let i = 0; i < count; i++) {
-      const input = { key: keyOfText(`k${i}`), ports: {} };
-      const ear = recorder.born(++requests as RequestId, 'get', input);
-      ear.replied({ type: 'failed', code: 'TIMEOUT' });
-      ear.ended('done');
-    }
+  /** Runs a request, and `work` for it. */
+  const serve = (request, reply, work = coordinate) => {
+    const asked = recorder.asked({ key: keyOfText('k'), ...request });
+    asked.within(work);
+    asked.replied(reply);
   };
-  return { world, recorder, fail };
+  const coordinate = (machine = 'get', event = { type: 'ignored' }) => {
+    const ear = recorder.born(++requests, machine, { key: keyOfText('k'), ports: {} });
+    ear.heard(event);
+    ear.replied(TIMEOUT);
+    ear.ended('done');
+  };
+  const fail = (count: number): void => {
+    for (let i = 0; i < count; i++) serve({ type: 'get' }, TIMEOUT);
+  };
+  return { world, recorder, serve, coordinate, fail };
 };
 
 recorders('requests that fail one by one are all remembered', () => {
@@ -35,39 +44,57 @@ recorders('requests that fail one by one are all remembered', () => {
   assert.equal(recorder.stories().length, 10 * STORIES_PER_SECOND);
 });
 
-recorders('a failed request names its command, though it was not sampled or never began', () => {
-  const { recorder } = setup();
-  const [key, failure] = [keyOfText('k'), { type: 'failed', code: 'TIMEOUT' }];
-  const operation = { commands: [{ name: 'incrby' }] };
-  for (const [at, input] of [
-    { operation },
-    { readers: [], asked: { command: { type: 'operate', ...operation } } },
-  ].entries()) {
-    const ear = recorder.born(at, 'operation', { key, ports: {}, ...input });
-    ear.replied(failure);
-    ear.ended('done');
-  }
-  assert.deepEqual(
-    recorder.stories().map(({ command }) => command),
-    ['incrby', 'strong incrby'],
+recorders('a request has one record with its own title, whatever coordinators it had', () => {
+  const { recorder, serve, coordinate } = setup();
+  serve({ type: 'put', value: 'tombstone' }, TIMEOUT, () =>
+    ['get', 'put'].forEach((it) => coordinate(it)),
   );
-  recorder.subscribe({ record: () => undefined, story: () => undefined });
-  recorder.refused('put', key, failure, operation);
-  assert.deepEqual(recorder.backlog()[0].facts, { key: 'k', commands: ['incrby'] });
+  const commands = ['noplain', 'pexpire'].map((name) => ({ name, args: [] }));
+  serve({ type: 'operate', commands }, TIMEOUT, noWork);
+  assert.deepEqual(
+    recorder
+      .stories()
+      .map(({ command, outcome, coordinators }) => [command, outcome, coordinators]),
+    [
+      ['delete', 'TIMEOUT', ['get 1', 'put 2']],
+      ['pexpire', 'TIMEOUT', []],
+    ],
+  );
+  const replayed = recorder.replay(recorder.stories()[1].cause);
+  assert.deepEqual(
+    replayed.map(({ type }) => type),
+    ['asked', 'answered'],
+  );
 });
 
-recorders('a range is remembered unless its page is large', () => {
-  const { recorder } = setup();
+recorders("a range's events are kept unless its page is large", () => {
+  const { recorder, serve, coordinate } = setup();
   for (const length of [100, 1000]) {
-    const ear = recorder.born(length as RequestId, 'range', { key: keyOfText('g'), ports: {} });
-    ear.heard({ type: 'replica.read', page: { rows: Array.from({ length }, () => ({})) } });
-    ear.replied({ type: 'failed', code: 'TIMEOUT' });
-    ear.ended('done');
+    const event = { type: 'ignored', page: { rows: Array.from({ length }, () => ({})) } };
+    serve({ type: 'range' }, TIMEOUT, () => coordinate('batched-get', event));
   }
   assert.deepEqual(
-    recorder.stories().map(({ request }) => request),
-    [100],
+    recorder
+      .stories()
+      .map(({ cause }) => recorder.replay(cause).some(({ type }) => type === 'born')),
+    [true, false],
   );
+});
+
+recorders('a scan is listed once', () => {
+  const { recorder, serve } = setup();
+  recorder.sample(1);
+  for (let partition = 0; partition < 256; partition++)
+    serve({ type: 'scan', partition }, { type: 'keys' }, noWork);
+  assert.equal(recorder.stories().length, 1);
+});
+
+recorders('idle ticks push no request out of the backlog', () => {
+  const { recorder, fail } = setup();
+  recorder.sample(1);
+  fail(1);
+  for (let i = 0; i < 10_000; i++) recorder.tell('handoff', { type: 'event', what: 'tick' });
+  assert.equal(recorder.backlog(1000)[0].type, 'asked');
 });
 
 recorders('of thousands that fail at once a few are', () => {
@@ -88,44 +115,22 @@ recorders('each one that is recorded is, however many there are', () => {
 });
 
 recorders('and each one whose name was told', () => {
-  const { recorder, fail } = setup();
+  const { recorder, serve, fail } = setup();
   fail(1000);
-  recorder.named(1500 as RequestId);
+  let name;
+  serve({ type: 'get' }, TIMEOUT, () => (name = recorder.named(true)));
   fail(1000);
   const names = recorder.stories().map(({ cause }) => cause);
   assert.equal(names.length, STORIES_PER_SECOND + 1);
-  assert.ok(names.includes('n1.1500'));
+  assert.ok(names.includes(name));
 });
 
-recorders('a request refused before anything was born is told to who watches', () => {
-  const { recorder } = setup();
-  const refuse = (): void =>
-    recorder.refused('put', keyOfText('k'), { type: 'failed', code: 'QUORUM_NOT_MET' });
-  refuse();
-  assert.deepEqual(recorder.backlog(), []);
-  const told: StorySummary[] = [];
-  recorder.subscribe({ record: () => undefined, story: (story) => told.push(story) });
-  refuse();
-  recorder.within('n2.page1', refuse);
-  assert.deepEqual(
-    told.map(({ key, outcome, why }) => [key, outcome, why]),
-    [1, 2].map(() => ['k', 'QUORUM_NOT_MET', 'failed']),
-  );
-  const causes = told.map(({ cause }) => cause);
-  assert.equal(causes[1], 'n2.page1');
-  assert.deepEqual(
-    recorder.backlog().map(({ type, cause }) => `${type} ${cause}`),
-    causes.flatMap((cause) => ['born', 'did', 'ended'].map((type) => `${type} ${cause}`)),
-  );
-});
-
-recorders('refusals, however many, leave room for what is slow or fails', () => {
-  const { recorder } = setup();
-  recorder.subscribe({ record: () => undefined, story: () => undefined });
-  for (let i = 0; i < 1000; i++) {
-    recorder.refused('get', keyOfText('k'), { type: 'failed', code: 'OVERLOADED' });
-  }
-  assert.ok(recorder.hasRoomFor(false));
+recorders('refusals are kept, and leave room for what is slow or fails', () => {
+  const { recorder, serve, fail } = setup();
+  for (let i = 0; i < 1000; i++)
+    serve({ type: 'put' }, { type: 'failed', code: 'OVERLOADED' }, noWork);
+  fail(1000);
+  assert.equal(recorder.stories().length, 2 * STORIES_PER_SECOND);
 });
 
 recorders('a new life of a node gives its stories no name of the last one', () => {
@@ -198,9 +203,8 @@ recorders('log events outlast other records, within the number that a viewer tak
 recorders('of gets and puts that take turns both are sampled', () => {
   const { recorder } = setup();
   recorder.sample(10);
-  const input = { key: keyOfText('k'), ports: {} };
   const machines = ['get', 'put'];
-  for (let i = 0; i < 2000; i++) recorder.born(i as RequestId, machines[i % 2]!, input);
+  for (let i = 0; i < 2000; i++) recorder.asked({ type: machines[i % 2], key: keyOfText('k') });
   const born = recorder.backlog().map(({ what }) => what);
   for (const machine of machines) {
     const count = born.filter((each) => each === machine).length;

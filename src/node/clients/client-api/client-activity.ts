@@ -1,5 +1,6 @@
 /** What both ports record of their clients, and the admin commands that show it. */
 import type { NodeId } from '../../../core/base/ids.ts';
+import type { Watch } from '../../../ports/watch.ts';
 import { uintArgument } from '../../runtime/capability/admin-commands.ts';
 import type { AdminCommands } from '../../runtime/capability/admin-commands.ts';
 import type { Config } from '../../runtime/config/config.ts';
@@ -16,14 +17,17 @@ export type ClientActivity = {
   readonly timer: RequestTimer;
   readonly slowLog: SlowLog;
   readonly incidents: Pick<Incidents, 'refusedToken'>;
+  readonly watch?: Pick<Watch, 'commanded' | 'shared'> | undefined;
 };
 
 export const clientActivity = (
-  parts: SlowLogParts & Omit<RequestTimerParts, 'slowLog'> & Pick<ClientActivity, 'incidents'>,
+  parts: SlowLogParts &
+    Omit<RequestTimerParts, 'slowLog'> &
+    Pick<ClientActivity, 'incidents' | 'watch'>,
 ): ClientActivity => {
   const slowLog = new SlowLog(parts);
   const timer = new RequestTimer({ ...parts, slowLog });
-  return { connections: new Set(), timer, slowLog, incidents: parts.incidents };
+  return { connections: new Set(), timer, slowLog, incidents: parts.incidents, watch: parts.watch };
 };
 
 export type ClientsShown = {

@@ -1,0 +1,32 @@
+/** Completes the records of a saved recording with the traces that the live page could still show. */
+import type { InspectionRecord, StorySummary } from '../data/records.ts';
+import { isWhole, traceOf, withReplayed } from '../data/story-rows.ts';
+import { ask, isSilent, recording, stories } from './store.ts';
+
+/** The feed closes the connection of a page that asks over 200 questions in a second. */
+const PAUSE_MS = 10;
+
+export const withKeptTraces = async (
+  told: readonly InspectionRecord[],
+  summaries: readonly StorySummary[],
+): Promise<readonly InspectionRecord[]> => {
+  const records = new Set(told);
+  const failed = new Set<string>();
+  for (const summary of summaries.toReversed()) {
+    const { node, cause } = summary;
+    const recorded = traceOf(stories, cause);
+    let replayed: readonly InspectionRecord[] = [];
+    const mayAsk = recording.value === undefined && !isSilent(node) && !failed.has(node);
+    if (mayAsk && !isWhole(summary, recorded)) {
+      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+      // A node that no longer has this request has no older one either.
+      replayed = await ask<typeof replayed>(node, { type: 'story', cause }).catch(() => {
+        failed.add(node);
+        return [];
+      });
+    }
+    for (const record of recorded) if (record.cause === cause) records.delete(record);
+    for (const record of withReplayed(recorded, replayed)) records.add(record);
+  }
+  return [...records];
+};
