@@ -68,7 +68,7 @@ inspector(
       return new Set(told).size >= 3;
     });
     const records = ofCause(viewer, story.cause);
-    const actor = `put ${story.request}`;
+    const [actor] = story.coordinators;
     const writes = records.filter(({ type, what }) => type === 'sent' && what === 'write');
     assert.equal(writes.length, 2);
     for (const { peer } of writes) {
@@ -169,13 +169,12 @@ inspector('a scan is recorded like any other request', async ({ nodes, viewer })
   for await (const _ of nodes[0]!.client().scan()) break;
   const kept = () => viewer.stories.find(({ machine }) => machine === 'scan');
   await viewer.until('a scan is kept', () => kept() !== undefined);
-  const { cause, node, request, key, why } = kept()!;
+  const { cause, node, coordinators, why } = kept()!;
   // On a busy machine it is slow besides.
   assert.ok(why === 'sampled' || why === 'slow', why);
-  assert.match(key, /^partition \d+$/);
   const replayed = (await viewer.ask(node, { type: 'story', cause })) as InspectionRecord[];
-  const states = statesOf(ofCause(viewer, cause), `scan ${request}`);
-  assert.deepEqual(statesOf(replayed, `scan ${request}`), states);
+  const states = statesOf(ofCause(viewer, cause), coordinators[0]);
+  assert.deepEqual(statesOf(replayed, coordinators[0]), states);
   assert.equal(states.at(-1), 'done');
 });
 
@@ -222,14 +221,14 @@ inspector('a failed request leaves its story without sampling', async ({ nodes, 
     await client.put('kept', 'y', { w: 3, dw: 3, timeoutMs: 1 }).catch(() => undefined);
   }
   await viewer.until('the failure is listed', isListed);
-  const { cause, node, machine } = viewer.stories.find(
+  const { cause, node, outcome } = viewer.stories.find(
     ({ why, key }) => why === 'failed' && key === 'kept',
   )!;
   const replayed = (await viewer.ask(node, { type: 'story', cause })) as InspectionRecord[];
-  assert.equal(replayed[0]!.type, 'born');
+  assert.deepEqual([replayed[0].type, replayed[1].type], ['asked', 'born']);
   assert.ok(
-    replayed.some(({ type, what }) => type === 'did' && what === 'reply'),
-    machine,
+    replayed.some(({ type, what }) => type === 'answered' && what === outcome),
+    outcome,
   );
   assert.equal(ofCause(viewer, cause).length, 0);
 });

@@ -14,7 +14,9 @@ recording('recording changes nothing that happens, and tells all of it in order'
   const recorder = new RunRecorder();
   const watched = runSeed({ ...run, watch: recorder.watch });
   const alone = runSeed(run);
-  assert.deepEqual(watched.transcript, alone.transcript);
+  // Only an inspector gives a slow request a name.
+  const unnamed = watched.transcript.map((line) => line.replace(/,"request":"n\d+\.\d+"/, ''));
+  assert.deepEqual(unnamed, alone.transcript);
   const { format, nodes, records, stories, broken } = recorder.recording(watched);
   assert.equal(format, 'coterie recording 1');
   assert.equal(broken, undefined);
@@ -32,8 +34,7 @@ recording('recording changes nothing that happens, and tells all of it in order'
   assert.ok(puts.length >= 8, `${puts.length} puts`);
   for (const { cause } of puts) {
     const own = records.filter((record) => record.cause === cause);
-    // Of what is refused at once no coordinator is born.
-    assert.ok(own.some(({ type, what }) => type === 'state' || what === 'refused'));
+    assert.ok(own.some(({ type }) => type === 'state'));
   }
   assert.ok(stories.length >= 8, `${stories.length} stories`);
 });
