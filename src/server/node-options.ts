@@ -99,7 +99,7 @@ export type NodeOptions = {
   readonly stopping?: 'at-once' | 'hand-over' | undefined;
   /** Keeps the cluster from enabling new features until `coterie features enable`. */
   readonly holdFeatures?: boolean | undefined;
-  /** Lets the system read ahead in the data file (src/docs/limitations.md). */
+  /** Lets the system read ahead in the data file (src/docs/operations.md). */
   readonly readAhead?: boolean | undefined;
   /** Certificate, cluster secret and tokens (src/docs/security.md). */
   readonly security?: SecurityFiles | undefined;

@@ -1,6 +1,6 @@
 /**
  * The same commands go to three nodes and to a real Redis 7.2, and must get the same replies, the
- * texts of errors too. src/docs/limitations.md lists the differences, and the last test shows them.
+ * texts of errors too. src/docs/redis.md lists the differences, and the last test shows them.
  *
  * TEST_SEED sets the first seed, and TEST_SEEDS how many are run.
  */

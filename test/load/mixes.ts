@@ -41,7 +41,7 @@ const SHAPES = [
   [500, 1],
   [500, 8],
 ];
-/** limitations.md allows so much for one command of each connection, all together. */
+/** redis.md allows so much for one command of each connection, all together. */
 const LOAD_MAX = { keys: 1000, bytes: 16 << 20 };
 
 export const mixOf = (seed) => {

@@ -59,7 +59,7 @@ const upgradeUnderLoad = async (release, { urls, start, settled, running }) => {
     await clientMessages(newClient, oldClient, 'to-old'),
     await clientMessages(newClient, farClient, 'to-far'),
     redisMessages(redisUrlOf, 'to-redis'),
-    // Not on a strong key: on a busy machine, that may time out (limitations.md).
+    // Not on a strong key: on a busy machine, that may time out (redis.md).
     redisTransactions(redisUrlOf, siteOf),
   );
   const load = startLoad(workloads);
