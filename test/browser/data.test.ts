@@ -128,7 +128,7 @@ data('a refused write is listed as failed, and the labels of its chart can be re
   const writes = [
     ['put refused:plain', () => writer.put('refused:plain', 'x', { ifAbsent: true })],
     ['incrby refused:typed', () => writer.increment('refused:typed')],
-    ['strong put strong:refused', () => writer.put('strong:refused', 'x', { ifAbsent: true })],
+    ['put strong:refused', () => writer.put('strong:refused', 'x', { ifAbsent: true })],
   ];
   const rowOf = (text) =>
     panel('requests').locator('tr:has(.tag.failed)', {
@@ -647,16 +647,16 @@ data('an expire of a plain key is not listed as failed', async () => {
   await db.put('renewal', 'x');
   await page.goto(`${nodes.open.inspectorUrl}#requests`);
   await page.mouse.move(0, 0);
-  const rows = panel('requests').locator('tr', { hasText: /noplain.*renewal/ });
+  const rows = panel('requests').locator('tr', { hasText: /pexpire.*renewal/ });
   const isListed = async () => {
     assert.ok(await db.expire('renewal', 60_000));
     return (await rows.filter({ hasText: /done|error/ }).count()) > 0;
   };
   await eventually('it is listed', isListed, { everyMs: 300 });
-  assert.equal(await rows.filter({ hasText: /failed|error/ }).count(), 0);
+  assert.equal(await rows.filter({ hasText: /failed|error|noplain/ }).count(), 0);
 });
 
-data('an increment is one request, with its write nested below it', async () => {
+data('an increment is one request, whose trace has its write', async () => {
   await page.goto(`${nodes.open.inspectorUrl}#requests`);
   const rows = panel('requests').locator('tr', { hasText: 'passed on' });
   // The list stands still under the pointer.
@@ -669,7 +669,6 @@ data('an increment is one request, with its write nested below it', async () => 
   await page.getByText('operation coordinator').first().waitFor();
   await page.mouse.move(0, 0);
   await page.getByLabel('filter requests').fill('passed on');
-  await page.locator('.part', { hasText: 'put' }).first().click();
   await says('story', 'put coordinator');
   assert.equal(await rows.filter({ hasText: /get|put/ }).count(), 0);
 });
@@ -697,7 +696,7 @@ data('a strong put leads to its round, with both phases and their ballot', async
   const phases = /prepare · ballot \d+.*promised.*accept · ballot \d+.*accepted/s;
   const openRoundOf = async (key) => {
     const timeout = 3000;
-    await page.locator(`tr:has-text("strong put${key}") + .part`).click({ timeout });
+    await page.locator(`tr:has-text("put${key}")`).click({ timeout });
     await panel('story').filter({ hasText: phases }).waitFor({ timeout });
   };
   // The page may not be connected to all nodes yet. Each try has a new key, since a second put of

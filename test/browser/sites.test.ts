@@ -85,15 +85,18 @@ sites("the page's own feed does not count as replication, and a normal lag is na
 
 sites('a put shows its relay, and how that is passed on', async () => {
   await put('relayed', 'site');
-  for (const text of ['relay', 'pass on']) await step(text).and(page.locator('.known')).waitFor();
+  await step('relay').and(page.locator('.known')).waitFor();
+  // One write stays in the first site, and the other is passed on in the second.
+  await step('write').and(page.locator('.is-arrow.known')).nth(1).waitFor();
 });
 
 sites('a put for all sites is answered after the other site, by its own machine', async () => {
   await put('everywhere', 'all');
   await step('site.answer').and(page.locator('.known')).waitFor();
-  await step('applied · all sites').click();
+  const reply = page.locator('[data-panel=story] .step.is-reply-arrow', { hasText: /applied$/ });
+  await reply.click();
   await page.waitForSelector('.chart[data-machine=all-sites]');
-  const answeredMs = Number(await step('applied · all sites').locator('.time').textContent());
+  const answeredMs = Number(await reply.locator('.time').textContent());
   assert.ok(answeredMs >= 115, `${answeredMs} ms are less than the way there and back`);
   const row = page.locator('[data-cause]', { hasText: 'everywhere' });
   assert.match(await row.innerText(), /^put\t/);

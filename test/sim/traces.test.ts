@@ -103,6 +103,61 @@ for (const name of ['healthy', 'five nodes', 'two sites, scope all']) {
   });
 }
 
+/** Adds each command of a Redis client to `calls`, with its times at the client. */
+const listenToRedisClients = (testbed, calls) => {
+  const { clock } = testbed.world;
+  const listenTo = (connection) => {
+    const call = connection.call.bind(connection);
+    connection.call = (command) => {
+      const [name] = typeof command === 'string' ? command.split(' ') : command;
+      const heard = { name: name.toLowerCase(), sentMs: clock.nowMs };
+      const end = (outcome) => Object.assign(heard, { outcome, endedMs: clock.nowMs });
+      const reply = call(command);
+      calls.push(heard);
+      reply.then(
+        () => end('done'),
+        ({ message }) => end(/^-(\w+)/.exec(message)[1]),
+      );
+      return reply;
+    };
+    return connection;
+  };
+  const redisAt = testbed.redisAt.bind(testbed);
+  testbed.redisAt = (...where) => {
+    const pool = redisAt(...where);
+    const connect = pool.connect.bind(pool);
+    return Object.assign(pool, { connect: () => listenTo(connect()) });
+  };
+};
+
+traces(
+  'each Redis command has one record, with the name, outcome and time of its reply',
+  async () => {
+    const calls = [];
+    const requests = await requestsIn({
+      arrange: (testbed) => listenToRedisClients(testbed, calls),
+    });
+    const listed = requests
+      .map(({ story }) => story)
+      .filter(({ machine }) => machine === 'redis')
+      .toSorted((a, b) => a.bornAtMs - b.bornAtMs);
+    assert.ok(listed.length > 50);
+    const untilMs = listed.at(-1).bornAtMs;
+    const sent = Map.groupBy(
+      calls.filter(({ sentMs }) => sentMs < untilMs),
+      ({ name }) => name,
+    );
+    for (const { command, outcome, bornAtMs, replyMs } of listed) {
+      const call = sent.get(command)?.shift();
+      assert.equal(call?.outcome, outcome, command);
+      // The rest is the way there and back, and the wait for the node's CPU.
+      const restMs = call.endedMs - call.sentMs - replyMs;
+      assert.ok(call.sentMs < bornAtMs && restMs > 0 && restMs < 10, `${command}: ${restMs} ms`);
+    }
+    assert.deepEqual([...sent.values()].flat(), []);
+  },
+);
+
 traces('with slow disks, every write blames the disks', async () => {
   const before = ({ world }) => {
     for (const { disk } of world.hosts) disk.faults.commitMs = [DISK_MS, DISK_MS];
