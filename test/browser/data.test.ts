@@ -711,6 +711,8 @@ data('a strong put leads to its round, with both phases and their ballot', async
       if (each === 9) throw error;
     }
   }
+  await page.locator('.step:has-text("reply")').first().click();
+  await page.getByLabel('step back').click();
   await says('story', 'votes 2 of majority = 2');
   assert.ok(!frames.join().includes('its secret'));
   const isCutOff = () => page.locator('.chart').evaluate((it) => it.scrollWidth > it.clientWidth);

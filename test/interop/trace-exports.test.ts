@@ -131,12 +131,8 @@ const TRACE_ENGINE = 'devtools://devtools/bundled/models/trace/trace.js';
 /** Runs in DevTools' origin. Returns the events that the engine has placed on a thread. */
 const parseTraceEvents = async ([engine, text]) => {
   const { Handlers, TraceModel } = await import(engine);
-  // The format has two letters for an instant. Perfetto reads both, and DevTools only the older one.
-  const events = JSON.parse(text).traceEvents.map((it) =>
-    it.ph === 'i' ? { ...it, ph: 'I' } : it,
-  );
   const model = TraceModel.Model.createWithAllHandlers();
-  await model.parse(events);
+  await model.parse(JSON.parse(text).traceEvents);
   const { data } = model.parsedTrace();
   return Handlers.Threads.threadsInTrace(data).flatMap(
     ({ pid, name: actor, entries, entryToNode }) =>

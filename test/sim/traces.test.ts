@@ -103,14 +103,20 @@ for (const name of ['healthy', 'five nodes', 'two sites, scope all']) {
   });
 }
 
+const slowDisks = ({ world }) => {
+  for (const { disk } of world.hosts) disk.faults.commitMs = [DISK_MS, DISK_MS];
+};
+
 /** Adds each command of a Redis client to `calls`, with its times at the client. */
 const listenToRedisClients = (testbed, calls) => {
   const { clock } = testbed.world;
   const listenTo = (connection) => {
     const call = connection.call.bind(connection);
+    let previous;
     connection.call = (command) => {
       const [name] = typeof command === 'string' ? command.split(' ') : command;
-      const heard = { name: name.toLowerCase(), sentMs: clock.nowMs };
+      const heard = { name: name.toLowerCase(), sentMs: clock.nowMs, previous };
+      previous = heard;
       const end = (outcome) => Object.assign(heard, { outcome, endedMs: clock.nowMs });
       const reply = call(command);
       calls.push(heard);
@@ -130,39 +136,45 @@ const listenToRedisClients = (testbed, calls) => {
   };
 };
 
+/** A command may wait for the one before it, and so may its reply. The rest is network and CPU. */
+const isRecordOf = ({ command, outcome, bornAtMs, replyMs }, call) => {
+  const isSoonAfter = (atMs, dueMs) =>
+    atMs >= dueMs && atMs < Math.max(dueMs, call.previous?.endedMs ?? 0) + DISK_MS / 5;
+  return (
+    call.name === command &&
+    call.outcome === outcome &&
+    isSoonAfter(bornAtMs, call.sentMs) &&
+    isSoonAfter(call.endedMs, bornAtMs + replyMs)
+  );
+};
+
 traces(
   'each Redis command has one record, with the name, outcome and time of its reply',
   async () => {
     const calls = [];
     const requests = await requestsIn({
       arrange: (testbed) => listenToRedisClients(testbed, calls),
+      before: slowDisks,
     });
     const listed = requests
       .map(({ story }) => story)
       .filter(({ machine }) => machine === 'redis')
       .toSorted((a, b) => a.bornAtMs - b.bornAtMs);
-    assert.ok(listed.length > 50);
+    assert.ok(listed.length > 20, `${listed.length} commands`);
     const untilMs = listed.at(-1).bornAtMs;
-    const sent = Map.groupBy(
-      calls.filter(({ sentMs }) => sentMs < untilMs),
-      ({ name }) => name,
+    const unlisted = new Set(
+      calls.filter(({ sentMs }) => sentMs < untilMs).toSorted((a, b) => a.endedMs - b.endedMs),
     );
-    for (const { command, outcome, bornAtMs, replyMs } of listed) {
-      const call = sent.get(command)?.shift();
-      assert.equal(call?.outcome, outcome, command);
-      // The rest is the way there and back, and the wait for the node's CPU.
-      const restMs = call.endedMs - call.sentMs - replyMs;
-      assert.ok(call.sentMs < bornAtMs && restMs > 0 && restMs < 10, `${command}: ${restMs} ms`);
+    for (const story of listed) {
+      const call = unlisted.values().find((each) => isRecordOf(story, each));
+      assert.ok(unlisted.delete(call), JSON.stringify(story));
     }
-    assert.deepEqual([...sent.values()].flat(), []);
+    assert.deepEqual(unlisted, new Set());
   },
 );
 
 traces('with slow disks, every write blames the disks', async () => {
-  const before = ({ world }) => {
-    for (const { disk } of world.hosts) disk.faults.commitMs = [DISK_MS, DISK_MS];
-  };
-  const requests = await requestsIn({ before });
+  const requests = await requestsIn({ before: slowDisks });
   const slow = requests.filter(({ story }) => story.why === 'slow' && story.replyMs >= DISK_MS);
   assert.ok(slow.length > 50);
   const unexplained = slow.flatMap(({ story: { command, key, replyMs }, steps }) => {

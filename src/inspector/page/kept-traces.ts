@@ -1,4 +1,4 @@
-/** Completes the records of a saved recording with the traces that the live page could still show. */
+/** Completes the records that the page saves with the traces that the live page could still show. */
 import type { InspectionRecord, StorySummary } from '../data/records.ts';
 import { isWhole, traceOf, withReplayed } from '../data/story-rows.ts';
 import { ask, isSilent, recording, stories } from './store.ts';

@@ -3,7 +3,7 @@ import { signal } from '@preact/signals';
 import { idleTicksOf } from '../data/idle-ticks.ts';
 import type { LogRow as Row } from './record-history.ts';
 import { isLogEvent } from '../data/records.ts';
-import type { InspectionRecord } from '../data/records.ts';
+import type { InspectionRecord, StorySummary } from '../data/records.ts';
 import {
   ClockTime,
   CutOff,
@@ -92,18 +92,15 @@ export const Log = () => {
           />
           <Pause frozen={frozen} rows={happened} />
           <span class="muted">save all records, unfiltered:</span>
-          <button title="a recording for this page" onClick={() => void saveRecording()}>
+          <button title="a recording for this page" onClick={() => void save('log', recordingOf)}>
             JSON
           </button>
-          <button
-            title="opens in Perfetto and in chrome://tracing"
-            onClick={() => save('coterie-trace.json', perfettoOf(happened().filter(isRecord)))}
-          >
+          <button title="opens in Perfetto" onClick={() => void save('trace', perfettoOf)}>
             Perfetto
           </button>
           <button
             title="requests as spans, to be posted to /v1/traces of a collector"
-            onClick={() => save('coterie-spans.json', spansOf(happened().filter(isRecord)))}
+            onClick={() => void save('spans', spansOf)}
           >
             OTLP
           </button>
@@ -253,19 +250,19 @@ const toggle = (kind: string): void => {
   hidden.value = next;
 };
 
-const saveRecording = async (): Promise<void> => {
-  const told = happened().filter(isRecord);
-  const summaries = [...stories.values()].flatMap(({ summary }) => summary ?? []);
-  const all = await withKeptTraces(told, summaries);
-  save('coterie-log.json', exportOf(new Date().toISOString(), memberIds.value, all, summaries));
-};
+type Format = (records: readonly InspectionRecord[], summaries: readonly StorySummary[]) => object;
 
-const save = (name: string, content: object): void => {
+const recordingOf: Format = (all, summaries) =>
+  exportOf(new Date().toISOString(), memberIds.value, all, summaries);
+
+const save = async (name: string, format: Format): Promise<void> => {
+  const summaries = [...stories.values()].flatMap(({ summary }) => summary ?? []);
+  const content = format(await withKeptTraces(happened().filter(isRecord), summaries), summaries);
   const link = document.createElement('a');
   link.href = URL.createObjectURL(
     new Blob([JSON.stringify(content)], { type: 'application/json' }),
   );
-  link.download = name;
+  link.download = `coterie-${name}.json`;
   link.click();
   URL.revokeObjectURL(link.href);
 };

@@ -1,9 +1,12 @@
-/** Records as a Chrome trace (JSON array format), which Perfetto and chrome://tracing open. */
+/** Records in Chrome's trace event format, which Perfetto opens. */
 import type { InspectionRecord } from '../data/records.ts';
 
 type TraceEvent = { readonly [name: string]: unknown };
 
-/** Nodes are processes, actors threads, states slices, messages flows, everything else instants. */
+/**
+ * Nodes are processes, actors threads, states slices, and everything else instants. An instant has
+ * the letter `I`, since Chromium's DevTools drop those with `i`.
+ */
 export const perfettoOf = (
   records: readonly InspectionRecord[],
 ): { readonly traceEvents: readonly TraceEvent[] } => {
@@ -52,7 +55,7 @@ export const perfettoOf = (
       if (type === 'state') open.set(thread, record);
       else open.delete(thread);
     } else
-      events.push({ ph: 'i', s: 't', name: `${type} ${what}`, pid, tid, ts: us(record), args });
+      events.push({ ph: 'I', s: 't', name: `${type} ${what}`, pid, tid, ts: us(record), args });
   }
   return { traceEvents: events };
 };

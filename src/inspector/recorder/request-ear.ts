@@ -43,7 +43,7 @@ export class RequestEar implements RequestWatch {
     this.#askedAtMs = recorder.monotonicMs();
     this.#name = cause;
     this.#work = { askers: [this], cause, actor: 'router', isUnsampled };
-    if (cause !== undefined) this.tell(arrivalOf(asked));
+    if (cause !== undefined) this.tell(arrivalOf(asked), recorder.wallMs(this.#askedAtMs));
   }
 
   within(task: () => void): void {
@@ -51,9 +51,9 @@ export class RequestEar implements RequestWatch {
   }
 
   /** Records `happening` if the request is sampled. */
-  tell(happening: Happening): void {
+  tell(happening: Happening, atMs?: number): void {
     const { cause } = this.#work;
-    if (cause !== undefined) this.#recorder.tell(ACTOR, { ...happening, cause });
+    if (cause !== undefined) this.#recorder.tell(ACTOR, { ...happening, cause }, atMs);
   }
 
   adopt(coordinator: Ear): void {
@@ -96,9 +96,9 @@ export class RequestEar implements RequestWatch {
     if (!isSampled && !this.#isLogged && !recorder.hasRoom(ears.length > 0)) return;
     const facts = message === undefined ? { outcome } : { outcome, message };
     const answer = { type: 'answered', what: outcome, facts } as const;
-    this.tell(answer);
-    const [cause, node] = [this.named(false), recorder.self];
     const bornAtMs = recorder.wallMs(this.#askedAtMs);
+    this.tell(answer, bornAtMs + replyMs);
+    const [cause, node] = [this.named(false), recorder.self];
     const stories = new Map<string, () => Story | undefined>();
     for (const ear of ears) ear.keepIn(stories);
     const arrival = arrivalOf(asked);
