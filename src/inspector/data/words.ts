@@ -20,6 +20,7 @@ const PLAIN_NAMES: ReadonlyMap<string, string> = new Map([
   ['allSettled', 'no key is open'],
   ['nobodyLeft', 'no owner left to ask'],
   ['isAwaited', 'was asked'],
+  ['mayBeIsolated', 'no quorum'],
   ['isAsked', 'was asked'],
   ['nextMayApply', 'refused, and another node is left'],
   ['quorumLost', 'quorum impossible'],

@@ -10,10 +10,7 @@ const textOf = (step) => stepText({ actor: 'operation 1', ...step } as Inspectio
 
 steps('show the outcome operated as done, but leave a key of that name alone', () => {
   const facts = { outcome: 'operated', key: 'operated' };
-  assert.equal(
-    textOf({ type: 'did', what: 'reply', facts }),
-    'replying to the client outcome=done key=operated',
-  );
+  assert.equal(textOf({ type: 'did', what: 'reply', facts }), 'replying outcome=done key=operated');
   assert.equal(textOf({ type: 'sent', what: 'operated', peer: 'n1' }), 'sent the result to n1');
   assert.equal(
     textOf({ type: 'heard', what: 'operated', peer: 'n2' }),

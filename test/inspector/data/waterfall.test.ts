@@ -52,7 +52,7 @@ waterfall('each durable copy has a span for its disk, and the others have none',
 
 waterfall('without the records of a replica its span is the round trip, and says so', () => {
   const replayed = PUT.filter(({ node, type }) => node === 'n1' && type !== 'heard').map(
-    (record) => ({ ...record, request: undefined }),
+    (each) => ({ ...each, request: undefined }),
   );
   assert.deepEqual(spans(replayed, 'disk'), [
     'n1 waiting for disk 1-9',
