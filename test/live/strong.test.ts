@@ -126,7 +126,7 @@ strong('a lost majority fails until an operator accepts the loss', async () => {
   await cluster.kill('n2');
   await cluster.until(({ notes }) => notes.some((note) => note.includes('no majority')));
   await says('get user:alice', 3, /needs a majority of its acceptors, 2 of 3/);
-  const [cause] = /n1\.\d+(?= .*QUORUM_NOT_MET)/.exec(await says('story', 0, /strong-request/));
+  const [cause] = /n1\.\d+(?= .*QUORUM_NOT_MET)/.exec(await says('story', 0, /get +user:alice/));
   // Without the long timeout, for which it would wait for the nodes that are down.
   assert.match(
     (await cli(['story', cause], cluster.urls[0])).stdout,
