@@ -50,7 +50,7 @@ export type Watch = {
 export type RequestWatch = Watched & {
   /** Takes each reply to a request, including its parts. */
   replied(reply: HandledReply): void;
-  /** Takes the result of a command. */
+  /** Takes the result of a command: the prefix of its error, if it has failed. */
   resulted(error: string | undefined): void;
 };
 

@@ -7,7 +7,7 @@ import { WebSocket } from 'ws';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { tokenHash } from '../../src/node/clients/client-api/client-access.ts';
 import { eventually } from '../eventually.ts';
-import { startCluster } from '../nodes.ts';
+import { connect, startCluster } from '../nodes.ts';
 import { suite } from '../suite.ts';
 import { Viewer } from './viewer.ts';
 
@@ -32,7 +32,7 @@ const grant = (...roles) => {
 };
 
 access.before(async () => {
-  grant('admin', 'write');
+  grant('admin', 'write', 'read');
   ({ nodes } = await startCluster(2, {
     strong: ['s:'],
     admin: '127.0.0.1:0',
@@ -116,6 +116,27 @@ access("only an admin's token shows keys and values, of any node and in either f
     () => PRIVATE.test(shown.text) && hidden.text.includes('n1:scan'),
   );
   assert.doesNotMatch(hidden.text, PRIVATE);
+});
+
+access('a put that its token forbids is kept', async () => {
+  await using db = connect(nodes[0].url, { token: 'read' });
+  await assert.rejects(db.put('forbidden', 'x'), { code: 'FORBIDDEN' });
+  const viewer = await Viewer.open(nodes[0].inspectorUrl, 'admin');
+  await viewer.until('it is listed', () =>
+    viewer.stories.some(({ key, outcome }) => key === 'forbidden' && outcome === 'FORBIDDEN'),
+  );
+  viewer.close();
+});
+
+access('a replayed operation names the node that it went to', async () => {
+  await nodes[0].client().increment('replayed');
+  await assert.rejects(nodes[0].client().setOf('replayed').add('x'));
+  const viewer = await Viewer.open(nodes[0].inspectorUrl, 'admin');
+  const kept = () => viewer.stories.find(({ key, why }) => key === 'replayed' && why === 'failed');
+  await viewer.until('it is listed', kept);
+  const records = await viewer.ask('n1', { type: 'story', cause: kept().cause });
+  assert.match(records.find(({ what }) => what === 'operate').peer ?? 'n1', /^n[12]$/);
+  viewer.close();
 });
 
 access('the page, the metrics and the probes need no token', async () => {

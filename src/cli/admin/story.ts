@@ -1,7 +1,7 @@
 /** `coterie story`: what happened to one request, by the name it has in the log. */
 import type { Command } from 'commander';
 import type { InspectionRecord, StorySummary } from '../../inspector/data/records.ts';
-import { plainOutcome } from '../../inspector/data/words.ts';
+import { keysText, plainOutcome } from '../../inspector/data/words.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { answered, ask, askEveryNode, refuseSilence } from './operator.ts';
 import { withClient, withConnection } from '../shared/connection.ts';
@@ -35,10 +35,10 @@ const list = (flags: ConnectionFlags): Promise<void> =>
     }
     if (flags.json === true) return print(stories);
     const rows = stories.map(
-      ({ cause, machine, command = machine, key, outcome, why, replyMs }) => [
+      ({ cause, machine, command = machine, key, keys, outcome, why, replyMs }) => [
         cause,
         command,
-        key,
+        keysText(key, keys),
         plainOutcome(outcome),
         why,
         replyMs === undefined ? 'no reply' : `${replyMs.toFixed(1)} ms`,

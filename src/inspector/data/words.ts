@@ -63,3 +63,7 @@ export const plainOutcome = (outcome: string): string =>
 /** The value of a recorded field, as people see it. */
 export const plainFact = (name: string, value: unknown): string =>
   name === 'outcome' ? plainOutcome(String(value)) : String(value);
+
+/** `key` is the first of so many `keys`. */
+export const keysText = (key: string, keys: number = 1): string =>
+  keys > 1 ? `${key} and ${keys - 1} more` : key;

@@ -1,6 +1,6 @@
 /** Completes the records that the page saves with the traces that the live page could still show. */
 import type { InspectionRecord, StorySummary } from '../data/records.ts';
-import { isWhole, traceOf, withReplayed } from '../data/story-rows.ts';
+import { isWhole, traceOf } from '../data/story-rows.ts';
 import { ask, isSilent, recording, stories } from './store.ts';
 
 /** The feed closes the connection of a page that asks over 200 questions in a second. */
@@ -25,8 +25,9 @@ export const withKeptTraces = async (
         return [];
       });
     }
-    for (const record of recorded) if (record.cause === cause) records.delete(record);
-    for (const record of withReplayed(recorded, replayed)) records.add(record);
+    if (replayed.length > 0)
+      for (const record of recorded) if (record.cause === cause) records.delete(record);
+    for (const record of replayed.length > 0 ? replayed : recorded) records.add(record);
   }
   return [...records];
 };

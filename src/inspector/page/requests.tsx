@@ -29,7 +29,7 @@ import {
   tick,
 } from './store.ts';
 import { Story, selectStory } from './story.tsx';
-import { plainOutcome } from '../data/words.ts';
+import { keysText, plainOutcome } from '../data/words.ts';
 
 const ROWS_MAX = 200;
 const WHYS = ['all', 'slow', 'failed', 'siblings'] as const;
@@ -144,7 +144,7 @@ const rowView = ({ cause, summary, records, startMs }: StoryRow): RowView => {
     cause,
     startMs,
     operation: summary?.command ?? summary?.machine ?? asked?.what ?? '?',
-    key: Number(keys) > 1 ? `${key} and ${Number(keys) - 1} more` : String(key),
+    key: keysText(String(key), Number(keys)),
     node,
     replyMs: summary?.replyMs,
     outcome: summary?.outcome ?? unanswered(node, startMs),

@@ -3,7 +3,7 @@ import { computed, signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { InspectionRecord } from '../data/records.ts';
-import { isWhole, traceOf, withReplayed } from '../data/story-rows.ts';
+import { isWhole, traceOf } from '../data/story-rows.ts';
 import type { StoryRow } from '../data/story-rows.ts';
 import {
   Empty,
@@ -85,8 +85,8 @@ export const Story = ({
   const { cause, summary } = row;
   const recorded = traceOf(stories, cause);
   const needsReplay = !isWhole(summary, recorded);
-  const replayed = (needsReplay && fetched.value.get(cause)) || [];
-  const records = withReplayed(recorded, replayed);
+  const replayed = needsReplay ? fetched.value.get(cause) : undefined;
+  const records = replayed ?? recorded;
   const isPartial = !isWhole(summary, records);
   const steps = stepsOf(records, needsReplay ? [] : tellingSince(cause));
   const at = Math.min(cursor.value, steps.length - 1);
@@ -139,10 +139,10 @@ export const Story = ({
         <>
           {isPartial ? (
             <p class="note">This trace is partial: the records of a coordinator are missing.</p>
-          ) : replayed.length > 0 ? (
+          ) : replayed !== undefined || records[0]?.isReplayed === true ? (
             <p class="note">
-              This is the part of {summary?.node}, replayed from the events that it kept. Where
-              other nodes have no records, their part is assumed, and drawn dashed.
+              This is the part of {summary?.node}, replayed from the events that it kept. The part
+              of other nodes is assumed, and drawn dashed.
             </p>
           ) : null}
           <Failure steps={steps} />
@@ -235,7 +235,9 @@ const Moment = ({ steps, at }: { readonly steps: readonly Step[]; readonly at: n
         <span class="muted">{factsText(step.facts)}</span>
       </p>
       <Quorum facts={state?.facts} />
-      <MachineChart machine={actor.split(' ')[0]!} state={state?.state} taken={state?.taken} />
+      {actor !== CLIENT && (
+        <MachineChart machine={actor.split(' ')[0]!} state={state?.state} taken={state?.taken} />
+      )}
     </aside>
   );
 };

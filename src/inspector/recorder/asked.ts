@@ -61,8 +61,5 @@ export const outcomeOf = (reply: HandledReply): Outcome => {
   return hasSiblings ? { outcome: reply.type, why: 'siblings' } : { outcome: reply.type };
 };
 
-/** Only the code of an error is kept, since a script may put values into its text. */
 export const outcomeOfCommand = (error: string | undefined): Outcome =>
-  error === undefined
-    ? { outcome: 'done' }
-    : { outcome: /^[A-Z_]{2,24}\b/.exec(error)?.[0] ?? 'ERR', why: 'failed' };
+  error === undefined ? { outcome: 'done' } : { outcome: error, why: 'failed' };

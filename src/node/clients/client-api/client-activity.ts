@@ -17,7 +17,7 @@ export type ClientActivity = {
   readonly timer: RequestTimer;
   readonly slowLog: SlowLog;
   readonly incidents: Pick<Incidents, 'refusedToken'>;
-  readonly watch?: Pick<Watch, 'commanded' | 'shared'> | undefined;
+  readonly watch?: Pick<Watch, 'asked' | 'commanded' | 'shared'> | undefined;
 };
 
 export const clientActivity = (
