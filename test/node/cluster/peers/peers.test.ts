@@ -414,6 +414,20 @@ links('a peer that agrees to an idle link and dials again at once loses no messa
   assert.deepEqual([heard, lost, a.linked, b.linked], [['b 1'], [], ['b'], ['a']]);
 });
 
+links('an offer that crosses its own does not close the connection dialled since', () => {
+  const { clock, a, b, heard, lost, slow } = unusedPair();
+  slow.add('link.idle');
+  for (const peers of [a, b]) peers.closeIdle();
+  while (b.linked.length > 0) assert.ok(clock.step());
+  const asked = Array.from({ length: 150 }, (_, request) => {
+    b.broadcast({ type: 'roots.ask', request });
+    clock.advance(1);
+    return `b ${request}`;
+  });
+  clock.advance(2 * DEFAULT_CONFIG.helloTimeoutMs);
+  assert.deepEqual([heard, lost], [asked, []]);
+});
+
 /** `b` greets on its connection `serial`. */
 const greet = ({ connected }, serial, start = 'b') => {
   const side = connected();
