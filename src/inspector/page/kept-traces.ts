@@ -29,5 +29,5 @@ export const withKeptTraces = async (
       for (const record of recorded) if (record.cause === cause) records.delete(record);
     for (const record of replayed.length > 0 ? replayed : recorded) records.add(record);
   }
-  return [...records];
+  return [...records].toSorted((a, b) => a.atMs - b.atMs);
 };

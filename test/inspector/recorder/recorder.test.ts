@@ -114,6 +114,14 @@ recorders('each one that is recorded is, however many there are', () => {
   assert.equal(recorder.stories().length, STORIES_PER_SECOND + 100);
 });
 
+recorders('sampled requests do not push out a failed one', () => {
+  const { recorder, serve, fail } = setup();
+  fail(1);
+  recorder.sample(1);
+  for (let i = 0; i < 1000; i++) serve({ type: 'get' }, { type: 'done' }, noWork);
+  assert.deepEqual([recorder.stories()[0].why, recorder.stories().length], ['failed', 256]);
+});
+
 recorders('and each one whose name was told', () => {
   const { recorder, serve, fail } = setup();
   fail(1000);
