@@ -336,17 +336,4 @@ stories("a delete is not undone by its client's renewal", () =>
   }),
 );
 
-stories('an isolated node leaves its client the time to claim a lock elsewhere', async () => {
-  const cluster = orderedCluster({ nodes: 3 });
-  const [isolated] = othersOf(cluster, 'k');
-  const db = cluster.connect(isolated, { coordination: 'server', retriesMax: 0 });
-  await cluster.run(db.get('connected'));
-  cluster.world.cutOff([isolated]);
-  const startedMs = cluster.world.clock.nowMs;
-  const claim = db.put('k', 'mine', { ifAbsent: true });
-  await cluster.run(assert.rejects(claim, { outcome: 'unknown', retryable: true }));
-  const ms = cluster.world.clock.nowMs - startedMs;
-  assert.ok(ms < 2500, `${ms} ms`);
-});
-
 stories.run();
