@@ -11,17 +11,18 @@ export const withKeptTraces = async (
   summaries: readonly StorySummary[],
 ): Promise<readonly InspectionRecord[]> => {
   const records = new Set(told);
-  const failed = new Set<string>();
+  // A node drops its sampled requests oldest first, and likewise its other ones.
+  const exhausted = new Set<string>();
   for (const summary of summaries.toReversed()) {
-    const { node, cause } = summary;
+    const { node, cause, why } = summary;
+    const queue = `${node} ${why === 'sampled'}`;
     const recorded = traceOf(stories, cause);
     let replayed: readonly InspectionRecord[] = [];
-    const mayAsk = recording.value === undefined && !isSilent(node) && !failed.has(node);
+    const mayAsk = recording.value === undefined && !isSilent(node) && !exhausted.has(queue);
     if (mayAsk && !isWhole(summary, recorded)) {
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
-      // A node that no longer has this request has no older one either.
       replayed = await ask<typeof replayed>(node, { type: 'story', cause }).catch(() => {
-        failed.add(node);
+        exhausted.add(queue);
         return [];
       });
     }
