@@ -187,6 +187,17 @@ traces('with slow disks, every write blames the disks', async () => {
   assert.deepEqual(unexplained, []);
 });
 
+traces('a Redis PUBLISH has its channel, and an unknown command a title of its own', async () => {
+  const strike = async (testbed) => {
+    const redis = testbed.redisAt(testbed.world.hosts[0]);
+    await redis.call('PUBLISH news x');
+    await assert.rejects(redis.call('SECRET x'));
+  };
+  const titles = (await requestsIn({ strike })).map(({ story }) => `${story.command} ${story.key}`);
+  for (const title of ['publish news', 'unknown command '])
+    assert.ok(titles.includes(title), title);
+});
+
 traces('a broken link loses messages', async () => {
   const requests = await requestsIn(SITUATIONS['a broken link at another node']);
   assert.ok(messagesIn(requests, 'lost').size > 0);
