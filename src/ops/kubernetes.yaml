@@ -1,6 +1,6 @@
 # Three nodes or more with stable names and disks of their own, one of them away at a time at most. Once:
 #
-#   docker build -t coterie:0.9.0 -f Dockerfile ../..     # then push it, or load it into each machine
+#   docker build -t coterie:0.10.0 -f Dockerfile ../..     # then push it, or load it into each machine
 #   coterie secret > secret
 #   coterie token add --file tokens.json --name me --role admin --role write
 #   kubectl create secret generic coterie --from-file=secret --from-file=tokens.json
@@ -94,8 +94,8 @@ spec:
             matchLabels: { app: coterie }
       containers:
         - name: coterie
-          # From a registry of your own: registry.example.com/coterie:0.9.0
-          image: coterie:0.9.0
+          # From a registry of your own: registry.example.com/coterie:0.10.0
+          image: coterie:0.10.0
           imagePullPolicy: IfNotPresent
           env:
             - name: COTERIE_ID
