@@ -2,6 +2,7 @@
 import type { InspectionEvent } from 'xstate';
 import { liveSiblings } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
+import { payloadBytesOf } from '../../wire/message-records.ts';
 import type { RequestId } from '../../wire/peer-messages.ts';
 import type { Recorder } from './recorder.ts';
 import { withoutValues } from '../data/story.ts';
@@ -25,6 +26,7 @@ export class Ear implements CoordinatorWatch {
   readonly #bornAtMs: number;
   #endedAtMs: number | undefined;
   #heard: Heard | undefined;
+  #reply: object | undefined;
   #keepers: Stories[] | undefined;
   #kept: (() => Story | undefined) | undefined;
 
@@ -67,6 +69,7 @@ export class Ear implements CoordinatorWatch {
 
   replied(reply: object): void {
     const nowMs = this.#recorder.monotonicMs();
+    this.#reply = reply;
     this.#recorder.replied(this.#machine, nowMs - this.#bornAtMs, nowMs);
     const { type, record } = reply as { type?: string; record?: RecordOfKey };
     // Mostly there is one sibling, and no need to see whether it is live.
@@ -75,11 +78,16 @@ export class Ear implements CoordinatorWatch {
   }
 
   ended(how: 'done' | 'crashed' | 'stopped'): void {
-    const { cause } = this.#work;
+    const { cause, askers } = this.#work;
     this.#endedAtMs = this.#recorder.monotonicMs();
     if (cause !== undefined) this.#recorder.tell(this.#actor, { type: 'ended', what: how, cause });
     this.#recorder.buried(this.#machine);
     if (this.#keepers !== undefined) for (const stories of this.#keepers) this.keepIn(stories);
+    // A request that lacks memory drops its values and waits (RULES A20), so it must not hold them here.
+    if (askers.some(({ isWaiting }) => isWaiting) && payloadBytesOf(this.#reply) > HELD_BYTES_MAX) {
+      this.#kept ??= constant(this.#story());
+      this.#heard = this.#reply = undefined;
+    }
   }
 
   /** Once the coordinator has ended, `stories` hold a copy without values in place of this ear. */
@@ -121,6 +129,9 @@ type Stories = Map<string, () => Story | undefined>;
 
 /** A closure of the ear would keep its values alive. */
 const constant = (story: Story | undefined) => (): Story | undefined => story;
+
+/** Copying a story costs more than holding smaller values. */
+const HELD_BYTES_MAX = 4096;
 
 /** The story of a range copies every record that it heard of, so that of a large page is not kept. */
 const ROWS_KEPT_MAX = 250;

@@ -46,6 +46,10 @@ export class RequestEar implements RequestWatch {
     if (cause !== undefined) this.tell(arrivalOf(asked), recorder.wallMs(this.#askedAtMs));
   }
 
+  get isWaiting(): boolean {
+    return this.#asked !== undefined;
+  }
+
   within(task: () => void): void {
     this.#recorder.doing(this.#work, task);
   }

@@ -1,5 +1,8 @@
 /** What is remembered of requests, and that it stays cheap when all of them are worth a look. */
 import * as assert from 'node:assert/strict';
+import { setImmediate } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { keyOfText, nodeId } from '../../../src/core/base/ids.ts';
 import { Recorder } from '../../../src/inspector/recorder/recorder.ts';
 import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
@@ -113,6 +116,30 @@ recorders('each one that is recorded is, however many there are', () => {
   fail(100);
   assert.equal(recorder.stories().length, STORIES_PER_SECOND + 100);
 });
+
+recorders(
+  'a request that waits keeps the story of its ended read, but no large value',
+  async () => {
+    const { recorder } = setup();
+    const asked = recorder.asked({ type: 'get', key: keyOfText('k') });
+    const read = () => {
+      const record = { siblings: [{ value: new Uint8Array(100_000) }] };
+      const ear = recorder.born(1, 'get', { key: keyOfText('k'), ports: {} });
+      ear.heard({ type: 'replica.answered', record });
+      ear.replied({ type: 'value', record });
+      ear.ended('done');
+      return new WeakRef(record.siblings[0].value);
+    };
+    let value;
+    asked.within(() => (value = read()));
+    await setImmediate();
+    setFlagsFromString('--expose-gc');
+    runInNewContext('gc')();
+    assert.ok(value.deref() === undefined, 'the value is still held');
+    asked.replied(TIMEOUT);
+    assert.deepEqual(recorder.stories()[0].coordinators, ['get 1']);
+  },
+);
 
 recorders('sampled requests do not push out a failed one', () => {
   const { recorder, serve, fail } = setup();
