@@ -48,6 +48,7 @@ const text = signal('');
 const held = signal<readonly Row[] | undefined>(undefined);
 const hidden = signal<ReadonlySet<string>>(new Set());
 const showsIdleTicks = signal(false);
+const isSaving = signal(false);
 
 /** The filter as parts of the page's address, without those that have their defaults. */
 export const partsOfLogFilter = (): Record<string, string> => ({
@@ -91,7 +92,9 @@ export const Log = () => {
             onInput={(event) => (text.value = event.currentTarget.value)}
           />
           <Pause frozen={frozen} rows={happened} />
-          <span class="muted">save all records, unfiltered:</span>
+          <span class="muted">
+            {isSaving.value ? 'collecting the traces…' : 'save all records, unfiltered:'}
+          </span>
           <button title="a recording for this page" onClick={() => void save('log', recordingOf)}>
             JSON
           </button>
@@ -257,7 +260,11 @@ const recordingOf: Format = (all, summaries) =>
 
 const save = async (name: string, format: Format): Promise<void> => {
   const summaries = [...stories.values()].flatMap(({ summary }) => summary ?? []);
-  const content = format(await withKeptTraces(happened().filter(isRecord), summaries), summaries);
+  if (isSaving.value) return;
+  isSaving.value = true;
+  const all = await withKeptTraces(happened().filter(isRecord), summaries);
+  isSaving.value = false;
+  const content = format(all, summaries);
   const link = document.createElement('a');
   link.href = URL.createObjectURL(
     new Blob([JSON.stringify(content)], { type: 'application/json' }),
