@@ -1,5 +1,7 @@
 /** Listens to one coordinator, and keeps its story for the requests that want it. */
 import type { InspectionEvent } from 'xstate';
+import { heldBytesIn } from '../../core/datatypes/results.ts';
+import type { Result } from '../../core/datatypes/results.ts';
 import { liveSiblings } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import { payloadBytesOf } from '../../wire/message-records.ts';
@@ -84,7 +86,7 @@ export class Ear implements CoordinatorWatch {
     this.#recorder.buried(this.#machine);
     if (this.#keepers !== undefined) for (const stories of this.#keepers) this.keepIn(stories);
     // A request that lacks memory drops its values and waits (RULES A20), so it must not hold them here.
-    if (askers.some(({ isWaiting }) => isWaiting) && payloadBytesOf(this.#reply) > HELD_BYTES_MAX) {
+    if (askers.some(({ isWaiting }) => isWaiting) && bytesHeldBy(this.#reply) > HELD_BYTES_MAX) {
       this.#kept ??= constant(this.#story());
       this.#heard = this.#reply = undefined;
     }
@@ -129,6 +131,10 @@ type Stories = Map<string, () => Story | undefined>;
 
 /** A closure of the ear would keep its values alive. */
 const constant = (story: Story | undefined) => (): Story | undefined => story;
+
+const bytesHeldBy = (reply: { readonly results?: readonly Result[] } | undefined): number =>
+  reply?.results?.reduce<number>((sum, each) => sum + heldBytesIn(each), 0) ??
+  payloadBytesOf(reply);
 
 /** Copying a story costs more than holding smaller values. */
 const HELD_BYTES_MAX = 4096;

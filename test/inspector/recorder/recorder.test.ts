@@ -4,6 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { keyOfText, nodeId } from '../../../src/core/base/ids.ts';
+import { Listing } from '../../../src/core/datatypes/listing.ts';
 import { Recorder } from '../../../src/inspector/recorder/recorder.ts';
 import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
 import type { RequestId } from '../../../src/wire/peer-messages.ts';
@@ -117,29 +118,36 @@ recorders('each one that is recorded is, however many there are', () => {
   assert.equal(recorder.stories().length, STORIES_PER_SECOND + 100);
 });
 
-recorders(
-  'a request that waits keeps the story of its ended read, but no large value',
-  async () => {
+const LARGE_REPLIES = {
+  value: (value) => ({ type: 'value', record: { siblings: [{ value }] } }),
+  list: (value) => {
+    const size = { count: 1, bytes: value.length, heldBytes: value.length };
+    const list = new Listing({ type: 'array', ...size, each: () => [value].values() });
+    return { type: 'operated', results: [list] };
+  },
+};
+
+for (const [name, replyOf] of Object.entries(LARGE_REPLIES))
+  recorders(`a request that waits keeps its ended read's story, but no large ${name}`, async () => {
     const { recorder } = setup();
     const asked = recorder.asked({ type: 'get', key: keyOfText('k') });
     const read = () => {
-      const record = { siblings: [{ value: new Uint8Array(100_000) }] };
+      const value = new Uint8Array(100_000);
       const ear = recorder.born(1, 'get', { key: keyOfText('k'), ports: {} });
-      ear.heard({ type: 'replica.answered', record });
-      ear.replied({ type: 'value', record });
+      ear.heard({ type: 'answered', reply: replyOf(value) });
+      ear.replied(replyOf(value));
       ear.ended('done');
-      return new WeakRef(record.siblings[0].value);
+      return new WeakRef(value);
     };
-    let value;
-    asked.within(() => (value = read()));
+    let held;
+    asked.within(() => (held = read()));
     await setImmediate();
     setFlagsFromString('--expose-gc');
     runInNewContext('gc')();
-    assert.ok(value.deref() === undefined, 'the value is still held');
+    assert.ok(held.deref() === undefined, 'the value is still held');
     asked.replied(TIMEOUT);
     assert.deepEqual(recorder.stories()[0].coordinators, ['get 1']);
-  },
-);
+  });
 
 recorders('sampled requests do not push out a failed one', () => {
   const { recorder, serve, fail } = setup();
