@@ -44,8 +44,9 @@ export const expiryMachine = setup({
   },
   delays: {
     rest: ({ context }) => context.ports.restMs(),
-    pace: ({ context }) =>
-      context.ports.paceMs(context.work === 'sweep' || context.work === 'remove'),
+    // A removal may be waiting for the disk. Without a pause, simulated time would stand still.
+    pace: ({ context: { ports, work } }) =>
+      Math.max(ports.paceMs(work === 'sweep' || work === 'remove'), work === 'remove' ? 1 : 0),
     answerTimeout: ({ context }) => context.answerTimeoutMs,
   },
   guards: {
