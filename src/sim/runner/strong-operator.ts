@@ -19,6 +19,7 @@ type Recovery = {
 
 const ADD_POLL_MS = 150;
 const RECOVER_POLL_MS = 6000;
+const RECOVER_RETRY_MS = 1000;
 
 export class StrongOperator {
   /** The partitions whose keys may have lost writes (RULES S8), and when that was asked for. */
@@ -75,8 +76,13 @@ export class StrongOperator {
       args,
       ({ recovered, shards, waitingFor }) => {
         this.#isAllWell = shards.length + waitingFor.length === 0;
-        if (!recovered) return;
         const partitions = shards.map(({ partition }) => partition);
+        // A recovery skips a partition while one of its acceptors is down (S8).
+        const isSkipped = key !== undefined && !partitions.includes(world.partitionOf(key));
+        if (isSkipped && waitingFor.length > 0) {
+          world.clock.schedule(() => this.recover(key), RECOVER_RETRY_MS);
+        }
+        if (!recovered) return;
         world.say(`operator recovers the strong keys of partitions ${partitions.join()}`);
         count('strong keys recovered');
         for (const each of partitions)
