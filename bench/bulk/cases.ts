@@ -2,7 +2,6 @@
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../src/client/index.ts';
-import { CLI } from '../cluster/nodes.ts';
 import { idOf } from '../moves/operator.ts';
 import { sum } from '../support/numbers.ts';
 import type { Load } from './clients.ts';
@@ -99,8 +98,6 @@ export const catchUp =
     const figures = await trial.measure(missed, load, async () => {
       await restart(VICTIM);
       await trial.command('status', '--wait', '24h', '--url', trial.url);
-      // Releases before 0.3.0 say "safe" while the node is still behind.
-      if (trial.build.program !== CLI) await trial.copiesEqual();
     });
     return trial.checked(figures, data, [VICTIM]);
   };

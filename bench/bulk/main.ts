@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { Option } from 'commander';
 import { wakefulCommand } from '../support/awake.ts';
-import { buildCommit } from '../support/commit.ts';
+import { OLDEST_COMMIT, buildCommit } from '../support/commit.ts';
 import { positiveInteger, positiveNumber } from '../support/flags.ts';
 import { temporaryFolder } from '../support/folder.ts';
 import { figure } from '../support/markdown.ts';
@@ -30,7 +30,7 @@ const flags = wakefulCommand('npm run bench -- bulk')
   .option('--group', 'the keys are the rows of one group')
   .option('--cold', 'the nodes start with their files out of the page cache')
   .option('--rate <per second>', 'requests of clients, half of them puts', positiveNumber, 200)
-  .option('--against <commit>', 'build and measure that commit too', 'd36b020d')
+  .option('--against <commit>', 'build and measure that commit too', OLDEST_COMMIT)
   .addOption(new Option('--alone', 'measure only this build').conflicts('against'))
   .option('--etcd', 'also back up and restore the data with the etcd on PATH')
   .option('--minutes <count>', 'after which a case is given up', positiveNumber, 60)

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { integer } from '../../src/cli/shared/exit.ts';
 import { CLI } from '../cluster/nodes.ts';
 import { wakefulCommand } from '../support/awake.ts';
-import { buildCommit } from '../support/commit.ts';
+import { OLDEST_COMMIT, buildCommit } from '../support/commit.ts';
 import { temporaryFolder } from '../support/folder.ts';
 import { figure, markdownTable } from '../support/markdown.ts';
 import { reportFailure } from '../support/processes.ts';
@@ -23,7 +23,7 @@ const flags = wakefulCommand('npm run bench -- size')
   .description('What one node reads from its disk. TMPDIR needs 5 kB for each key.')
   .option('--keys <count>', 'with values of 1 KiB', integer, 3_000_000)
   .option('--seconds <count>', 'to watch the node after a start', integer, 300)
-  .option('--against <commit>', 'also build and measure that commit, such as 4064d1e8')
+  .option('--against <commit>', `also build and measure that commit, such as ${OLDEST_COMMIT}`)
   .option('--json <file>', 'the result, to be kept')
   .parse()
   .opts<Flags>();

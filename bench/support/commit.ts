@@ -8,6 +8,9 @@ type Locked = Readonly<Record<string, { readonly version?: string }>>;
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
+/** The oldest release whose nodes today's client accepts. */
+export const OLDEST_COMMIT = 'f57984e1';
+
 const lockedIn = (root: string): Locked =>
   JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages;
 
