@@ -199,6 +199,33 @@ stories('a node that has just restarted waits for its links before it sends or c
   assert.deepEqual(far, ['from it']);
 });
 
+for (const seed of [1, 2, 3]) {
+  stories(`a node that restarts waits for news of a join that it has missed, seed ${seed}`, () => {
+    const { world, publish, subscribe, pass } = setUp({ seed, nodes: 5, founders: 3 });
+    const [first, second, , ...newcomers] = world.hosts;
+    const missJoinOf = (newcomer, meanwhile) => {
+      world.stop(second, () => undefined);
+      until(world, 'the stop', () => second.node === undefined);
+      first.node.changeMembership({ type: 'join', node: newcomer.id, zone: 'default', weight: 1 });
+      until(world, 'the join', () => newcomer.node.state === 'serving', 9000, 0.1);
+      pass(3000);
+      const result = meanwhile?.();
+      world.start(second);
+      until(world, 'the start', () => second.node.state === 'serving', 9000, 0.1);
+      // It acts on the news only once it has stored them.
+      second.disk.faults.commitMs = [100, 100];
+      return result;
+    };
+    const heard = missJoinOf(newcomers[0], () => subscribe(3));
+    publish(1, 'from it');
+    pass(3000);
+    assert.deepEqual(heard, ['from it']);
+    missJoinOf(newcomers[1]);
+    subscribe(1, ['other']);
+    assert.equal(publish(4, 'to it', 'other'), 1);
+  });
+}
+
 stories('a founder that has lost its disk waits for its links before it sends', () => {
   const { world, publish, subscribe, pass } = setUp();
   const [first, second] = world.hosts;

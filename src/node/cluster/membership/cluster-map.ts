@@ -80,6 +80,7 @@ export class ClusterMap {
   /** How often this life was outbid, and last when and from where. */
   #outbid = { times: 0, atMs: 0, address: '' };
   #origin: Origin;
+  #peerHistoryLengthMax = 0;
 
   constructor(parts: ClusterMapParts) {
     this.#parts = parts;
@@ -94,6 +95,15 @@ export class ClusterMap {
 
   get book(): Book {
     return this.#book;
+  }
+
+  /** Whether a peer's hello has shown that gossip still has membership changes to bring. */
+  get isBehind(): boolean {
+    return this.#book.history.length < this.#peerHistoryLengthMax;
+  }
+
+  heardOfHistory(length: number): void {
+    this.#peerHistoryLengthMax = Math.max(this.#peerHistoryLengthMax, length);
   }
 
   /** Those of this node's site. */

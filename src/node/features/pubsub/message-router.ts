@@ -85,12 +85,15 @@ export class MessageRouter {
     this.#heard = new Map();
   }
 
+  /** False while a route could miss a node of this site. */
+  canRoute(): boolean {
+    return !this.#dependencies.recipients.isIncomplete() || this.#knowsTopics();
+  }
+
   *routeOf(message: Message): Slices<Route> {
-    const { self, clock, recipients, phases, topics } = this.#dependencies;
+    const { recipients, topics } = this.#dependencies;
     const entries = yield* topics.matching(message);
-    const isCurrent = phases.of(self) === 'ready' || phases.isAside(self);
-    const knowsTopics = isCurrent && clock.monotonicMs() - this.#unlistedAtMs > JOIN_MS;
-    const peers = new Set(knowsTopics ? undefined : recipients.inSite());
+    const peers = new Set(this.#knowsTopics() ? undefined : recipients.inSite());
     let subscribers = 0;
     yield* eachOf(entries, (entry) => {
       for (const peer of entry.peers.keys()) peers.add(peer);
@@ -100,14 +103,13 @@ export class MessageRouter {
   }
 
   /**
-   * Whether the route's links within this site are open and below their budgets. A publisher does
+   * Whether the route's links within this site are below their budgets. A publisher does
    * not wait for links to other sites.
    */
   hasRoom({ peers }: Route): boolean {
     const { ring, recipients } = this.#dependencies;
     const isAwaited = (peer: NodeId): boolean =>
-      recipients.isExpected(peer) ||
-      (!this.#budgets.hasRoom(peer) && recipients.healthOf(peer) === 'healthy');
+      !this.#budgets.hasRoom(peer) && recipients.healthOf(peer) === 'healthy';
     return !peers.some((peer) => isAwaited(peer) && ring.otherSiteOf(peer) === undefined);
   }
 
@@ -145,6 +147,12 @@ export class MessageRouter {
     const { last } = this.#arrivals;
     if (last === undefined) done();
     else last.done.push(done);
+  }
+
+  #knowsTopics(): boolean {
+    const { self, clock, phases } = this.#dependencies;
+    const isCurrent = phases.of(self) === 'ready' || phases.isAside(self);
+    return isCurrent && clock.monotonicMs() - this.#unlistedAtMs > JOIN_MS;
   }
 
   readonly #deliverArrivals = (): void => {

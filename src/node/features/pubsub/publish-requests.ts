@@ -71,6 +71,7 @@ export class PublishRequests {
   /** Finds the route as far as the turn allows. Returns whether the message can be sent now. */
   #prepare(unsent: Unsent): boolean {
     const { mailboxes, turns } = this.#dependencies;
+    if (!this.#router.canRoute()) return false;
     while (!mailboxes.holdBack(this.resume)) {
       if (unsent.route === undefined) {
         const next = unsent.routing.next();

@@ -13,7 +13,7 @@ import type { Peers } from '../../cluster/peers/peers.ts';
 import type { RingView } from '../../runtime/ring/ring-view.ts';
 
 export type RecipientsDependencies = Pick<NodeBasics, 'self' | 'clock' | 'config' | 'state'> & {
-  readonly map: Pick<ClusterMap, 'mayReturn' | 'isTooLate'>;
+  readonly map: Pick<ClusterMap, 'mayReturn' | 'isTooLate' | 'isBehind'>;
   readonly peers: Pick<Peers, 'hasMet' | 'isInReach' | 'signsOf' | 'probe'>;
   readonly ring: RingView;
 };
@@ -50,11 +50,17 @@ export class Recipients {
     return this.healthOf(node) === 'down';
   }
 
-  /** Returns whether `node` may look down only because this node is new and still dials it. */
-  isExpected(node: NodeId): boolean {
-    const { clock, config, peers, ring } = this.#dependencies;
-    if (peers.hasMet(node) || ring.isRemoved(node)) return false;
-    return clock.monotonicMs() - this.#joiningAtMs < config.redialMaxMs + config.detectorTickMs;
+  /**
+   * Returns whether this node is new, and may not reach its whole site yet. It may still be dialling
+   * a node, or have missed a join while it was down.
+   */
+  isIncomplete(): boolean {
+    const { clock, config, map, peers, ring } = this.#dependencies;
+    const waitMs = config.redialMaxMs + config.detectorTickMs;
+    if (clock.monotonicMs() - this.#joiningAtMs >= waitMs) return false;
+    return (
+      map.isBehind || this.inSite().some((node) => !peers.hasMet(node) && !ring.isRemoved(node))
+    );
   }
 
   /** Call on each tick of the failure detector. */
