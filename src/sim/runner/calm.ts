@@ -69,9 +69,16 @@ export const settle = (
 ): void => {
   const { world } = stepper;
   const { history } = workload;
-  for (const host of world.hosts) if (host.node === undefined) world.start(host);
+  const startAll = (): void => {
+    for (const host of world.hosts) if (host.node === undefined) world.start(host);
+  };
+  startAll();
   workload.wrapUp();
   stepper.advanceUntil('the workload ends', () => workload.isDone);
+  // A restart that began during the faults may still be draining.
+  const isDraining = (): boolean => world.hosts.some(({ node }) => node?.state === 'draining');
+  stepper.advanceUntil('draining nodes stop', () => !isDraining());
+  startAll();
   const removed = new Set(scenario.removesDead ? removeDead(world, paths) : []);
   const settles = (): void => {
     stepper.advanceWhile(OPERATOR_COMES_MS, () => unrestOf(world, removed) !== '');
