@@ -56,6 +56,8 @@ export class StreamChecks {
         if (message.type === 'compare') this.#asked(event.from, event.to, message);
       }
     } else if (event.type === 'lost' && event.of === 'disk') {
+      // A node that is removed by mistake keeps its disk, so its streams may still resume.
+      if (event.atMs === Infinity) return;
       for (const [name, { source }] of this.#owed) {
         if (source === event.node) this.#owed.delete(name);
       }
