@@ -41,7 +41,8 @@ export const openLoop = async (
     return { client, command, isWrite, dueMs, waitMs: nowMs() - dueMs, failure };
   };
   for (let dueMs = nowMs(); !signal.aborted; dueMs += 1000 / perSecond) {
-    while (nowMs() < dueMs) await sleep(Math.ceil(dueMs - nowMs()));
+    for (let leftMs = dueMs - nowMs(); leftMs > 0; leftMs = dueMs - nowMs())
+      await sleep(Math.ceil(leftMs));
     samples.push(sampleOf(samples.length, dueMs));
   }
   return Promise.all(samples);
