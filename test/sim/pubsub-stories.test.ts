@@ -199,32 +199,64 @@ stories('a node that has just restarted waits for its links before it sends or c
   assert.deepEqual(far, ['from it']);
 });
 
-for (const seed of [1, 2, 3]) {
-  stories(`a node that restarts waits for news of a join that it has missed, seed ${seed}`, () => {
+/** Restarts the second node, and lets `newcomer` join while it is down. */
+const missJoinOf = (world, newcomer, meanwhile) => {
+  const [first, second] = world.hosts;
+  world.stop(second, () => undefined);
+  until(world, 'the stop', () => second.node === undefined);
+  first.node.changeMembership({ type: 'join', node: newcomer.id, zone: 'default', weight: 1 });
+  until(world, 'the join', () => newcomer.node.state === 'serving', 9000, 0.1);
+  world.clock.advance(3000);
+  const result = meanwhile?.();
+  world.start(second);
+  until(world, 'the start', () => second.node.state === 'serving', 9000, 0.1);
+  return result;
+};
+
+for (const [seed, commitMs, pauseMs] of [
+  [1, 100, 0],
+  [2, 100, 0],
+  [3, 100, 0],
+  [4, 1400, 0],
+  [5, 100, 1400],
+  [6, 500, 2200],
+]) {
+  const how = `commits of ${commitMs} ms, a pause of ${pauseMs} ms, seed ${seed}`;
+  stories(`a node that restarts waits for news of a join that it has missed: ${how}`, () => {
     const { world, publish, subscribe, pass } = setUp({ seed, nodes: 5, founders: 3 });
-    const [first, second, , ...newcomers] = world.hosts;
-    const missJoinOf = (newcomer, meanwhile) => {
-      world.stop(second, () => undefined);
-      until(world, 'the stop', () => second.node === undefined);
-      first.node.changeMembership({ type: 'join', node: newcomer.id, zone: 'default', weight: 1 });
-      until(world, 'the join', () => newcomer.node.state === 'serving', 9000, 0.1);
-      pass(3000);
-      const result = meanwhile?.();
-      world.start(second);
-      until(world, 'the start', () => second.node.state === 'serving', 9000, 0.1);
+    const [, second, , ...newcomers] = world.hosts;
+    const slowDown = () => {
       // It acts on the news only once it has stored them.
-      second.disk.faults.commitMs = [100, 100];
-      return result;
+      second.disk.faults.commitMs = [commitMs, commitMs];
+      second.clock.pause(pauseMs);
+      pass(pauseMs);
+      // Right after a stall, it refuses requests as too late.
+      if (pauseMs > 2000) pass(150);
     };
-    const heard = missJoinOf(newcomers[0], () => subscribe(3));
+    const heard = missJoinOf(world, newcomers[0], () => subscribe(3));
+    slowDown();
     publish(1, 'from it');
+    second.disk.faults.commitMs = [1, 1];
     pass(3000);
     assert.deepEqual(heard, ['from it']);
-    missJoinOf(newcomers[1]);
+    missJoinOf(world, newcomers[1]);
+    slowDown();
     subscribe(1, ['other']);
     assert.equal(publish(4, 'to it', 'other'), 1);
   });
 }
+
+stories('a node that cannot store the join that it has missed publishes in the end', () => {
+  const { world, publish, subscribe, pass } = setUp({ nodes: 4, founders: 3 });
+  const heard = missJoinOf(world, world.hosts[3], () => subscribe(0));
+  world.hosts[1].disk.faults.isPoolBusy = true;
+  pass(5000);
+  assert.equal(publish(1, 'held'), 'TIMEOUT');
+  pass(2000);
+  publish(1, 'sent');
+  pass(10);
+  assert.deepEqual(heard, ['sent']);
+});
 
 stories('a founder that has lost its disk waits for its links before it sends', () => {
   const { world, publish, subscribe, pass } = setUp();

@@ -78,7 +78,7 @@ export class Announcer {
   get ackedVersion(): number {
     const { recipients } = this.#dependencies;
     if (this.#version === 0) return 0;
-    if (recipients.isIncomplete()) return -1;
+    if (recipients.mayMissNodes()) return -1;
     let acked = this.#version;
     for (const [peer, session] of this.#sessions) {
       if (this.#dependencies.ring.otherSiteOf(peer) !== undefined) continue;

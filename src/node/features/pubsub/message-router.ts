@@ -64,21 +64,22 @@ export class MessageRouter {
   readonly #arrivals = new Line<Arrival>();
   #periodBeganMs = -Infinity;
   #sequence = 0;
-  /** When this node started, or was last seen outside the ring. */
-  #unlistedAtMs: number;
+  /**
+   * When this node started, or was last seen outside the ring, by the settling clock. A founder that
+   * has lost its disk is ready at once (D3), but knows no topics yet.
+   */
+  #unlistedAtMs = 0;
 
   constructor(dependencies: MessageRouterDependencies, budgets: LinkBudgets) {
     this.#dependencies = dependencies;
     this.#budgets = budgets;
-    // A founder that has lost its disk is ready at once (D3), but knows no topics yet.
-    this.#unlistedAtMs = dependencies.clock.monotonicMs();
   }
 
   /** Call on each tick of the failure detector. */
   review(): void {
-    const { clock, ring } = this.#dependencies;
+    const { clock, recipients, ring } = this.#dependencies;
+    if (!ring.isListed()) this.#unlistedAtMs = recipients.settling.nowMs();
     const nowMs = clock.monotonicMs();
-    if (!ring.isListed()) this.#unlistedAtMs = nowMs;
     if (nowMs - this.#periodBeganMs < REMEMBER_MS) return;
     this.#periodBeganMs = nowMs;
     this.#heardBefore = this.#heard;
@@ -87,7 +88,7 @@ export class MessageRouter {
 
   /** False while a route could miss a node of this site. */
   canRoute(): boolean {
-    return !this.#dependencies.recipients.isIncomplete() || this.#knowsTopics();
+    return !this.#dependencies.recipients.mayMissNodes() || this.#knowsTopics();
   }
 
   *routeOf(message: Message): Slices<Route> {
@@ -150,9 +151,9 @@ export class MessageRouter {
   }
 
   #knowsTopics(): boolean {
-    const { self, clock, phases } = this.#dependencies;
+    const { self, phases, recipients } = this.#dependencies;
     const isCurrent = phases.of(self) === 'ready' || phases.isAside(self);
-    return isCurrent && clock.monotonicMs() - this.#unlistedAtMs > JOIN_MS;
+    return isCurrent && recipients.settling.nowMs() - this.#unlistedAtMs > JOIN_MS;
   }
 
   readonly #deliverArrivals = (): void => {

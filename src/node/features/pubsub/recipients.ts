@@ -11,6 +11,7 @@ import type { NodeBasics } from '../../runtime/capability/capability.ts';
 import type { ClusterMap } from '../../cluster/membership/cluster-map.ts';
 import type { Peers } from '../../cluster/peers/peers.ts';
 import type { RingView } from '../../runtime/ring/ring-view.ts';
+import { SettlingClock } from './settling-clock.ts';
 
 export type RecipientsDependencies = Pick<NodeBasics, 'self' | 'clock' | 'config' | 'state'> & {
   readonly map: Pick<ClusterMap, 'mayReturn' | 'isTooLate' | 'isBehind'>;
@@ -19,13 +20,14 @@ export type RecipientsDependencies = Pick<NodeBasics, 'self' | 'clock' | 'config
 };
 
 export class Recipients {
+  readonly settling: SettlingClock;
   readonly #dependencies: RecipientsDependencies;
-  /** This node was last seen starting or joining at this time. */
-  #joiningAtMs: number;
+  /** When this node was last seen starting or joining, by the settling clock. */
+  #joiningAtMs = 0;
 
   constructor(dependencies: RecipientsDependencies) {
     this.#dependencies = dependencies;
-    this.#joiningAtMs = dependencies.clock.monotonicMs();
+    this.settling = new SettlingClock(dependencies);
   }
 
   /** Returns the other nodes in all sites, whatever their health. */
@@ -54,10 +56,10 @@ export class Recipients {
    * Returns whether this node is new, and may not reach its whole site yet. It may still be dialling
    * a node, or have missed a join while it was down.
    */
-  isIncomplete(): boolean {
-    const { clock, config, map, peers, ring } = this.#dependencies;
+  mayMissNodes(): boolean {
+    const { config, map, peers, ring } = this.#dependencies;
     const waitMs = config.redialMaxMs + config.detectorTickMs;
-    if (clock.monotonicMs() - this.#joiningAtMs >= waitMs) return false;
+    if (this.settling.nowMs() - this.#joiningAtMs >= waitMs) return false;
     return (
       map.isBehind || this.inSite().some((node) => !peers.hasMet(node) && !ring.isRemoved(node))
     );
@@ -65,8 +67,8 @@ export class Recipients {
 
   /** Call on each tick of the failure detector. */
   review(): void {
-    const { clock, state } = this.#dependencies;
-    if (state() === 'joining') this.#joiningAtMs = clock.monotonicMs();
+    const nowMs = this.settling.nowMs();
+    if (this.#dependencies.state() === 'joining') this.#joiningAtMs = nowMs;
   }
 
   /** Pings departing nodes, since a frozen node is noticed only when it fails to answer. */
