@@ -423,4 +423,15 @@ stories('a subscriber whose node has paused is told so, and misses nothing after
   }
 });
 
+stories('a subscription that begins just after a pause is told that it may miss messages', () => {
+  const { world, open, pass } = setUp();
+  pass(3000);
+  world.hosts[0].clock.pause(1600);
+  pass(1610);
+  const batches = [];
+  open(0).watch.next(({ caughtUp }) => batches.push(caughtUp));
+  pass(500);
+  assert.deepEqual(batches, [true]);
+});
+
 stories.run();
